@@ -39,7 +39,7 @@ struct hr_row {
         struct {                    /* each level is the number of those in warn_at that are reached */
             uint8_t warning : 3;    /* with the request's cost; 0 unless it admits */
             uint8_t reached : 3;    /* without that cost, and without presumed usage */
-            uint8_t is_inexact : 1; /* `warning` rests on presumed usage or on a fallback's view */
+            uint8_t is_inexact : 1; /* `warning` rests on presumed usage, a penalty or a fallback's view */
         };
         bool lacks_previous; /* of a reading: the count of the last period is not known */
     };
@@ -126,11 +126,13 @@ static inline uint64_t hr_row_capacity(const struct hr_row *row)
     return row->has_capacity ? row->capacity : row->limit->rule.capacity;
 }
 
-/* The level of `warning` in whole percent. 0 if the limit has no such level, as when the owner has other limits. */
+/* The level that the key has truly reached, in whole percent. 0 if the limit has no such level, as when the owner has
+ * other limits. */
 static inline uint8_t hr_row_warning_percent(const struct hr_row *row)
 {
-    bool is_known = row->warning > 0 && row->warning <= row->limit->warn_count;
-    return (uint8_t)(is_known ? row->limit->warn_ppm[row->warning - 1] / (HR_PPM / 100) : 0);
+    const uint32_t level = row->is_inexact ? row->reached : row->warning;
+    return (uint8_t)(level > 0 && level <= row->limit->warn_count ? row->limit->warn_ppm[level - 1] / (HR_PPM / 100)
+                                                                  : 0);
 }
 
 /* True if the row has a window, over which its units return one by one. */

@@ -38,9 +38,6 @@ struct hr_adjustment {
     struct hr_decision *ret_levels;
 };
 
-/* The status of a request whose client hung up. The work may be done, so it never refunds. */
-#define HR_STATUS_HUNG_UP 499
-
 /* True if a report has something to refund to one of the counters that hr_limiter_touches_for has listed. */
 bool hr_report_refunds(const struct hr_touches *touches, uint64_t cost);
 

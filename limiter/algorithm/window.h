@@ -47,8 +47,8 @@ static inline bool hr_window_was_opened_by(const union hr_state *state, const st
     return hr_rule_is_first_use(rule) && state->fixed_window.used <= units;
 }
 
-/* True if a first-use window was open at the time `at`. A caller counts a request's age from when it sent it, so
- * the request that opened the window seems to precede it. A margin of 1 % of the period, at most 100 ms, covers that.
+/* True if a first-use window was open at the time `at`. The request that opened it may seem to precede it, since
+ * ages are rounded and a move delays the window. A margin of 1 % of the period, at most 100 ms, covers that.
  */
 static inline bool hr_window_includes(const union hr_state *state, const struct hr_rule *rule, hr_ns at)
 {

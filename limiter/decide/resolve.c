@@ -308,8 +308,11 @@ static enum hr_err select_limits(struct hr_limiter *limiter, struct hr_resolved 
     return HR_OK;
 }
 
-static enum hr_err read_terms_of(struct hr_limiter *limiter, struct hr_touched *touched, enum hr_purpose purpose)
+static enum hr_err read_terms_of(struct hr_limiter *limiter, struct hr_touched *touched,
+                                 const struct hr_request *request)
 {
+    const bool refunds = request->purpose == HR_FOR_REPORT && hr_report_refunds_to(request, touched->limit);
+    const enum hr_purpose purpose = refunds ? HR_FOR_CHARGE : request->purpose;
     enum hr_err err =
         hr_terms_of(touched->limit, &limiter->resolver->staged, purpose, &touched->terms, &limiter->resolver->fault);
     touched->id = err == HR_OK && touched->terms.is_retry ? hr_retry_budget_twin(touched->id) : touched->id;
@@ -326,7 +329,7 @@ static enum hr_err read_terms(struct hr_limiter *limiter, struct hr_resolved *re
     uint32_t count = 0;
     for (uint32_t i = 0; i < resolved->count; i++) {
         struct hr_touched *touched = &resolved->at[i];
-        if (!touched->version->has_terms || read_terms_of(limiter, touched, request->purpose) == HR_OK) {
+        if (!touched->version->has_terms || read_terms_of(limiter, touched, request) == HR_OK) {
             resolved->at[count++] = *touched;
         } else if (request->purpose == HR_FOR_USAGE ||
                    hr_limit_is_enforced_for(touched->limit, &limiter->resolver->staged)) {

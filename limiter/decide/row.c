@@ -216,7 +216,7 @@ void hr_row_report(const struct hr_limiter *limiter, const struct hr_touched *to
 /* --- the levels of warn_at --- */
 
 /* A counter that denies for lack of room counts as full once no more than one such part is left. Before that, one
- * large cost must not announce the end of a quota. */
+ * large cost must not announce the end of a quota. Not so for a lifetime, where such a part may be many top-ups. */
 #define FULL_PARTS 10
 
 uint8_t hr_row_level(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, uint64_t cost)
@@ -233,7 +233,8 @@ uint8_t hr_row_level(const struct hr_limit *limit, uint64_t capacity, uint64_t r
 
 uint8_t hr_row_reached(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, bool lacks_room)
 {
-    return hr_row_level(limit, capacity, lacks_room && remaining <= capacity / FULL_PARTS ? 0 : remaining, 0);
+    const bool is_full = lacks_room && remaining <= capacity / FULL_PARTS && limit->rule.unit != HR_LIFETIME;
+    return hr_row_level(limit, capacity, is_full ? 0 : remaining, 0);
 }
 
 /* Sets the levels of a row that has its verdict. A penalty or a full queue says nothing about them. */
@@ -252,9 +253,12 @@ HR_APART static void judge_levels(struct hr_limiter *limiter, const struct hr_to
     if (touched->fits) {
         row->warning = hr_row_level(touched->limit, capacity, before.remaining, touched->cost) & HR_ROW_LEVEL_MASK;
     }
-    row->reached =
-        hr_row_reached(touched->limit, capacity, before.remaining + presumed, lacks_room) & HR_ROW_LEVEL_MASK;
-    row->is_inexact = presumed > 0;
+    const bool is_reduced = touched->penalty.to_ppm != 0;
+    row->is_inexact = presumed > 0 || is_reduced;
+    if (!is_reduced) {
+        row->reached =
+            hr_row_reached(touched->limit, capacity, before.remaining + presumed, lacks_room) & HR_ROW_LEVEL_MASK;
+    }
 }
 
 void hr_row_measure_all(struct hr_limiter *limiter, const struct hr_resolved *resolved, struct hr_context *context,

@@ -238,6 +238,7 @@ struct hr_request {
     enum hr_purpose purpose;
     const struct hr_key_cost *key_costs; /* NULL: `cost` holds for all limits */
     uint32_t key_cost_count;
+    uint16_t status;    /* of a report */
     uint64_t age_ms;    /* refund: time since the charge */
     bool is_denied;     /* another owner has denied the request */
     bool wants_windows; /* fill in the rows' window_ms */
@@ -263,6 +264,18 @@ static inline bool hr_request_selects(const struct hr_request *request, const st
         selects |= hr_span_equal(request->limits[i], limit->name);
     }
     return selects;
+}
+
+static inline bool hr_limit_refunds_on(const struct hr_limit *limit, uint16_t status)
+{
+    return limit->refund_on != NULL && status != HR_STATUS_HUNG_UP && hr_status_set_has(limit->refund_on, status);
+}
+
+/* True if a report gives its cost back to this limit. A cost of 0 overrules the limit's own cost too. */
+static inline bool hr_report_refunds_to(const struct hr_request *report, const struct hr_limit *limit)
+{
+    return hr_limit_refunds_on(limit, report->status) && (report->cost > 0 || report->key_cost_count > 0) &&
+           hr_request_selects(report, limit);
 }
 
 /* The fastest path that can decide a limit. The general path (decide/check.c) supports every limit. */

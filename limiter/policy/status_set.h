@@ -11,6 +11,9 @@
 #define HR_STATUS_CODE_MAX 999
 #define HR_STATUS_TIMEOUT 1000
 
+/* The status of a request whose client hung up. The work may be done, so it never refunds. */
+#define HR_STATUS_HUNG_UP 499
+
 struct hr_status_set {
     uint64_t bits[HR_STATUS_TIMEOUT / 64 + 1];
 };

@@ -260,7 +260,7 @@ enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *st
         .is_shadow = limit->has_canary && !is_in_canary(limit, staged),
     };
     enum hr_err err = read_amount(limit, staged, &terms, ret_fault);
-    if (purpose == HR_FOR_CHECK || purpose == HR_FOR_CHARGE || (purpose == HR_FOR_REPORT && limit->refund_on != NULL)) {
+    if (purpose == HR_FOR_CHECK || purpose == HR_FOR_CHARGE) {
         err = err != HR_OK ? err : read_cost(limit, staged, &terms, ret_fault);
         err = err != HR_OK ? err : read_anchor_day(limit, staged, &terms, ret_fault);
     } else if (purpose == HR_FOR_USAGE) {

@@ -1,5 +1,4 @@
 /* One entry of `limits`, and which of its keys go together. */
-#include "limiter/adjust/adjust.h"
 #include "limiter/algorithm/algorithm.h"
 #include "node/config/limits/limits_reader.h"
 

@@ -66,6 +66,17 @@ class Outcomes(case.Case):
         self.report_all(401, id="second")
         self.assertEqual({self.ask("check", attributes=org)["reason"] for org in ORGS}, {"block"})
 
+    def test_a_report_needs_the_attribute_of_a_cost_only_to_refund_it(self):
+        self.start(deadline="5s")
+        org = {"org": 0}
+        with self.assertRaisesRegex(rpc.Refused, "tokens gives the cost, but is missing"):
+            self.ask("report", attributes=org, status=503)
+        self.ask("report", attributes=org, status=503, limits=["calls"], cost=10)
+        self.assertEqual(used(self.nodes.nodes[0], ORGS[0]), [30, 28, 40])
+        for _ in range(2):
+            self.ask("report", attributes=org, status=401, cost=0)
+        self.assertEqual(self.ask("check", attributes=ORGS[0])["reason"], "block")
+
     def test_only_an_admission_under_refund_on_is_refundable(self):
         self.start(deadline="5s")
         for org in ORGS:

@@ -19,6 +19,9 @@ LIMITS = (EXAMPLE / "limits.yaml").read_text().replace("1000/month", "1000/year"
   - {name: users, key: [user], quota: 1M/year}
   - {name: trial, key: [org], quota: 10/year, warn_at: 50%, mode: shadow}
   - {name: bought, key: [buyer], quota: 10/year, amount: {from: amount}, warn_at: 99.5%}
+  - {name: credits, key: [account], quota: 0/lifetime, amount: {from: amount}, warn_at: 100%}
+  - {name: struck, key: [member], quota: 1000/year, warn_at: 80%,
+     penalty: {on_status: 401, steps: [{after: 1, do: reduce, to: 70%, for: 1h}]}}
   - {name: world, key: [team], quota: 1000/year, warn_at: [80%, 100%], scope: global, cap: loose}
 """
 
@@ -109,6 +112,19 @@ class Notices(case.Case):
         self.assertEqual([(entry["percent"], entry["limit"]) for entry in bought], [(99.5, 400), (99.5, 200)])
         self.assertNotEqual(bought[0]["id"], bought[1]["id"])
         self.assertRegex(bought[0]["attributes"]["buyer"], "^#[0-9a-f]{32}$")
+
+    def test_a_large_request_for_credits_and_a_penalty_bring_no_notice(self):
+        (node,) = self.start(size=1).nodes
+        account, member = {"account": "a", "amount": 11000}, {"member": "m"}
+        self.assertEqual([node.ask("check", attributes=account, cost=cost)["allowed"] for cost in (10001, 1000)],
+                         [True, False])
+        node.ask("check", attributes=member, cost=600)
+        node.ask("report", attributes=member, status=401)
+        reduced = node.ask("check", attributes=member)
+        self.assertEqual((reduced["warning"], reduced.get("warning_percent")), (True, None))
+        self.assertEqual(entries([node]), [])
+        self.assertEqual(node.ask("check", attributes=account, cost=999)["warning_percent"], 100)
+        self.assertEqual([(entry["name"], entry["percent"]) for entry in entries([node])], [("credits", 100)])
 
     def test_two_regions_agree_on_the_id(self):
         region = self.region(LIMITS, 2)

@@ -91,7 +91,7 @@ static uint64_t downgraded_keys(enum hr_method method, uint64_t keys)
 static uint64_t with_needs(enum hr_param param)
 {
     return HR_PARAM_BIT(param) | (param == HR_PARAM_ID_TTL_MS ? P(ID) : 0) | (param == HR_PARAM_CAP ? P(SCOPE) : 0) |
-           (param == HR_PARAM_ON_PARTITION ? P(SCOPE) | P(CAP) : 0);
+           (param == HR_PARAM_ON_PARTITION ? P(SCOPE) | P(CAP) : 0) | (param == HR_PARAM_STARTS ? P(ALGORITHM) : 0);
 }
 
 static void a_new_key_is_dropped_if_it_is_a_hint_and_else_refused(void **state)
@@ -106,6 +106,7 @@ static void a_new_key_is_dropped_if_it_is_a_hint_and_else_refused(void **state)
                 continue;
             }
             uint64_t expected = (NEWER & bit) == 0 ? keys : (hr_params_with(HR_HINT) & bit) != 0 ? keys & ~bit : 0;
+            expected &= method == HR_METHOD_REPORT ? info->required : UINT64_MAX; /* the others are for refund_on */
             assert_int_equal(downgraded_keys(method, keys), expected);
         }
     }
