@@ -3,7 +3,9 @@
 jobs=$(nproc)
 logs=$(mktemp -d)
 trap 'rm -rf "$logs"' EXIT
-export CI=true # a third-party client that cannot run is a failure
+export CI=true            # a third-party client that cannot run is a failure
+export HEADROOM_WERROR=ON # the presets read it, also in the scripts and tests that configure a build
+unset SUDO_USER           # tests/run.sh and deploy/try.sh stay root, like the other steps
 
 # Objects are shared between checkouts, so a second run compiles only what has changed. In depend mode a miss does not
 # run the preprocessor a second time.

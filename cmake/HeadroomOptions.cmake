@@ -1,4 +1,5 @@
-# What every target is compiled with. Warnings are errors in presets and CI (HEADROOM_WERROR), not for packagers.
+# What every target is compiled with. Warnings are errors only with HEADROOM_WERROR, which the presets take from the
+# environment and CI sets: a newer compiler's warning must not stop a user's build.
 
 option(HEADROOM_WERROR "Treat warnings as errors" OFF)
 option(HEADROOM_ASSERTS "Check hr_assert() and assert(); implied by defects, fuzzing and sanitizers" OFF)
