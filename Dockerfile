@@ -9,10 +9,11 @@ COPY . .
 RUN cmake --preset static \
  && cmake --build --preset static --target headroom headroomd headroom-ready \
  && install -D -s -t /out/usr/local/bin build/static/headroom build/static/headroomd build/static/headroom-ready \
- && install -d /out/etc /out/usr/share /out/var/lib/headroom \
+ && install -d /out/etc /out/usr/share/headroom /out/var/lib/headroom \
  && install -d -m 1777 /out/tmp \
  && chown 10001:10001 /out/var/lib/headroom && chmod 0750 /out/var/lib/headroom \
  && cp -RP /usr/share/zoneinfo /lib/terminfo /out/usr/share \
+ && sh deploy/notices.sh build/static /usr/share/zoneinfo /lib/terminfo >/out/usr/share/headroom/THIRD-PARTY-NOTICES \
  && echo 'headroom:x:10001:10001::/var/lib/headroom:/sbin/nologin' >/out/etc/passwd \
  && echo 'headroom:x:10001:' >/out/etc/group
 

@@ -5,6 +5,7 @@ option(HEADROOM_STATIC "Link the programs statically" OFF)
 add_library(static_start OBJECT "${PROJECT_SOURCE_DIR}/deploy/static/start.c")
 target_link_libraries(static_start PRIVATE headroom_options)
 add_library(headroom_static INTERFACE)
+target_link_options(headroom_static INTERFACE "LINKER:-Map=$<TARGET_PROPERTY:NAME>.map") # for deploy/notices.sh
 if(HEADROOM_STATIC)
   target_link_options(headroom_static INTERFACE -static-pie) # so that addresses are still randomized
   target_sources(headroom_static INTERFACE $<TARGET_OBJECTS:static_start>)

@@ -12,6 +12,8 @@ zones=tarball/$name/share/headroom/zoneinfo
 cp -RP /usr/share/zoneinfo/. "$zones"
 rm -rf "$zones/posix" "$zones/right" "$zones/localtime"
 
+sh "$(dirname -- "$0")/../notices.sh" . /usr/share/zoneinfo >"tarball/$name/share/headroom/THIRD-PARTY-NOTICES"
+
 (cd "tarball/$name" && find . -type f -exec sha256sum {} + | sort -k 2) >tarball/SHA256SUMS
 mv tarball/SHA256SUMS "tarball/$name/share/headroom"
 tar -czf "$name.tar.gz" --owner=0 --group=0 --numeric-owner --sort=name -C tarball "$name"

@@ -12,10 +12,12 @@ import unittest
 
 import containers
 import machines
+import notices
 from containers import cluster
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = sys.argv[1]
+SLIM = "path-exclude /usr/share/doc/*\npath-include /usr/share/doc/*/copyright\n"  # as in the base image
 
 
 class Image(unittest.TestCase):
@@ -29,6 +31,8 @@ class Image(unittest.TestCase):
         [base] = set(re.findall(r"^FROM (\S+)", (ROOT / "Dockerfile").read_text(), re.MULTILINE)) - {"scratch"}
         machines.run([*buildah, "from", "--name=base", "scratch"])
         machines.run([*buildah, "add", "base", machines.bare_root(BUILD), "/"])
+        (folder / "slim").write_text(SLIM)
+        machines.run([*buildah, "add", "base", folder / "slim", "/etc/dpkg/dpkg.cfg.d/slim"])
         machines.run([*buildah, "commit", "--rm", "--disable-compression", "base", base])
         subprocess.run([*buildah, "build", "--isolation=chroot", "--pull-never", "--format=docker", "--tag=headroom",
                         ROOT], check=True)
@@ -52,6 +56,7 @@ class Image(unittest.TestCase):
                                 if path.is_file() and path.read_bytes().startswith((b"\x7fELF", b"#!"))),
                          [f"usr/local/bin/{name}" for name in ("headroom", "headroom-ready", "headroomd")])
         self.assertEqual((config["User"], (root / "var/lib/headroom").stat().st_uid), ("10001:10001", 10001))
+        notices.check(self, root / "usr", "tzdata", "ncurses-base")
         (root / "tmp/zone.yaml").write_text("limits: [{name: a, quota: 1/day, time_zone: Asia/Tokyo}]")
         machines.run([*inside, "headroom", "config", "check", "/tmp/zone.yaml"])
         answer = json.loads(machines.run([*inside, "headroom", "check", "--json", "api_key=k"]))

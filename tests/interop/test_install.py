@@ -12,6 +12,7 @@ import unittest
 
 import containers
 import machines
+import notices
 from containers import cluster
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -85,6 +86,10 @@ class Install(unittest.TestCase):
             self.assertTrue((files / "usr/share/headroom" / name).is_file(), name)
         self.assertLess(sum(file.stat().st_size for file in (files / "usr/share/doc").rglob("*")), 5_000_000,
                         "a page links to a folder of sources")
+
+    def test_the_package_carries_the_notices(self):
+        machines.run(["dpkg-deb", "-x", self.package, self.folder / "notices"])
+        notices.check(self, self.folder / "notices/usr")
 
     def test_the_package_needs_no_systemd(self):
         shutil.copy(self.package, self.without_systemd / "tmp/headroom.deb")

@@ -17,6 +17,7 @@ import zipfile
 import chart
 import containers
 import machines
+import notices
 import programs
 from containers import cluster
 
@@ -75,6 +76,11 @@ class Release(unittest.TestCase):
         installed = self.empty_root("files") / "usr/local"
         self.assertIn("./lib/systemd/system/headroomd.service: OK",
                       machines.run(["sha256sum", "--check", "share/headroom/SHA256SUMS"], cwd=installed))
+
+    def test_the_tarball_and_the_package_carry_the_notices(self):
+        notices.check(self, self.empty_root("notices") / "usr/local", "tzdata")
+        machines.run(["dpkg-deb", "-x", next(self.files.glob("*.deb")), self.folder / "package"])
+        notices.check(self, self.folder / "package/usr")
 
     def test_the_quickstart_runs_in_an_empty_root(self):
         """The shell and curl stay outside, and share only the working folder."""
