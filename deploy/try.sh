@@ -5,6 +5,7 @@
 # central limiter for 10,000 customers, and writes an HTML report.
 # --keep leaves the first cluster running and prints its addresses, and those of its dashboards.
 # HEADROOM_BIN names a folder with built programs, to skip the build.
+# Under sudo, only the installation of packages runs as root.
 # Exit status: 0 the limits held, 1 not, 2 wrong usage, 3 the machine was too busy to tell.
 set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)"
@@ -39,7 +40,7 @@ read_options() {
             shift
             ;;
         --help)
-            sed -n '2,8s/^# //p' deploy/try.sh
+            sed -n '2,9s/^# //p' deploy/try.sh
             exit 0
             ;;
         *) fail "unknown option $1" 2 ;;
@@ -397,6 +398,10 @@ print_verdict() {
 }
 
 read_options "$@"
+if [ -n "${SUDO_USER:-}" ]; then
+    . deploy/leave-root.sh
+    leave_root "$([ -n "${HEADROOM_BIN:-}" ] || echo build)" build/demo deploy/try.sh "$@"
+fi
 folder=$(mktemp -d)
 trap stop EXIT
 trap 'exit 130' INT TERM

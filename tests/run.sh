@@ -5,8 +5,15 @@
 #   tests/run.sh                    the unit tests, except those labelled heavy, and one test of a real cluster
 #   tests/run.sh --all [ARGUMENT]   every test but the full-scale runs of .ci/long
 #   tests/run.sh ARGUMENT...        the tests that these ctest arguments select, such as -R unit/limiter
+#
+# Under sudo, only the installation of packages runs as root. `sudo env -u SUDO_USER sh tests/run.sh` stays root, for
+# the tests that need it.
 set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)"
+if [ -n "${SUDO_USER:-}" ]; then
+    . deploy/leave-root.sh
+    leave_root 'build test' build/asan tests/run.sh "$@"
+fi
 jobs=$(nproc)
 began=$(date +%s)
 

@@ -15,10 +15,10 @@ ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root"}
 NSPAWN = ["systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--link-journal=no", "--timezone=off"]
 
 
-def run(command, status=0, **options):
+def run(command, status=0, timeout=COMMAND_S_MAX, **options):
     """Returns what the command prints, which must exit with that status. None: any."""
     done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, timeout=COMMAND_S_MAX, check=False, **options)
+                          text=True, timeout=timeout, check=False, **options)
     assert status in (None, done.returncode), f"{command}: exit status {done.returncode}\n{done.stdout[-6000:]}"
     return done.stdout
 
@@ -55,10 +55,11 @@ def copy_of(root, folder):
     return folder / "root"
 
 
-def run_in(root, script):
+def run_in(root, script, timeout=COMMAND_S_MAX):
     """Runs a shell script in a root that is not booted, on this machine's network."""
     return run(["unshare", "--mount", "--pid", "--fork", "--kill-child", f"--root={root}", "--mount-proc",
-                "sh", "-ec", script], env=ENVIRONMENT | {"DEBIAN_FRONTEND": "noninteractive"} | proxy_variables())
+                "sh", "-ec", script], timeout=timeout,
+               env=ENVIRONMENT | {"DEBIAN_FRONTEND": "noninteractive"} | proxy_variables())
 
 
 def proxy_variables():
