@@ -26,6 +26,7 @@ class Verdicts(unittest.TestCase):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (folder / "deploy").mkdir()
         shutil.copy(ROOT / "deploy/try.sh", folder / "deploy")
+        shutil.copy(ROOT / "deploy/leave-root.sh", folder / "deploy")
         (folder / "scenario.yaml").write_text(f"{SCENARIO}faults: [{faults}]\n")
         (folder / "headroom").symlink_to(BUILD / "headroom")
         chaos = folder / "headroom-chaos"
