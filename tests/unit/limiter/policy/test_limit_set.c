@@ -206,7 +206,7 @@ static void names_and_values_that_differ_in_one_byte_are_told_apart(void **state
 static void as_many_limits_as_may_be_touched_are_touched_and_one_more_is_an_error(void **state)
 {
     (void)state;
-    static struct hr_limit limits[HR_TOUCHED_MAX + 1];
+    struct hr_limit limits[HR_TOUCHED_MAX + 1];
     const struct hr_attribute attribute = {HR_SPAN("user"), HR_SPAN("ann")};
     const struct hr_request request = {.attributes = &attribute, .attribute_count = 1};
     for (uint32_t i = 0; i < COUNT(limits); i++) {

@@ -85,8 +85,8 @@ static void a_message_comes_as_it_was_written_or_not_at_all(void **state)
         const struct hr_clock_message message = {{HR_TIME_NS_MAX}, has_common, {has_common}};
         uint8_t bytes[HR_CLOCK_MESSAGE_BYTES_MAX + 1] = {0};
         struct hr_clock_message back = {0};
-        size_t length = hr_clock_message_encode(&message, bytes);
-        assert_int_equal(length, has_common ? 17 : 9);
+        const size_t length = has_common ? 17 : 9;
+        assert_int_equal(hr_clock_message_encode(&message, bytes), length);
         for (size_t count = 0; count <= sizeof(bytes); count++) {
             enum hr_err expected = count == length ? HR_OK : HR_E_CORRUPT;
             assert_int_equal(hr_clock_message_decode((struct hr_span){(const char *)bytes, count}, &back), expected);
