@@ -35,7 +35,8 @@ class Warnings(Case):
 
     def test_no_preset_makes_them_errors_by_itself(self):
         presets = json.loads((ROOT / "CMakePresets.json").read_text())["configurePresets"]
-        choices = {preset["name"]: value for preset in presets for name, value in preset["cacheVariables"].items()
+        choices = {preset["name"]: value for preset in presets
+                   for name, value in preset.get("cacheVariables", {}).items()
                    if "werror" in f"{name}{value}".lower()}
         self.assertEqual(choices, {"base": "$env{HEADROOM_WERROR}", "demo": "OFF"})
 
