@@ -23,6 +23,7 @@ def check(case, prefix, *shipped):
     case.assertEqual((prefix / PATH).stat().st_mode & 0o777, 0o644)
     notices = (prefix / PATH).read_text()
     build = (ROOT / "deploy/packages.txt").read_text().partition("[build]")[2].partition("\n\n")[0]
+    build = build.replace("libmsgpack-dev", "libmsgpack(-c)?-dev")  # in Debian 13 the first only depends on the second
     libraries = re.findall(r"(?m)^(?:lib|zlib)\S+", build)
     case.assertGreater(len(libraries), 15)
     for package in *libraries, r"libgcc-\d+-dev", *shipped:
