@@ -1,5 +1,5 @@
 headroom_fuzzers(USES hr_chaos hr_command hr_region hr_gossip hr_storage hr_rpc)
-target_link_libraries(fuzz_msgpack PRIVATE msgpackc)
+target_link_libraries(fuzz_msgpack PRIVATE "${MSGPACK_LIBRARY}")
 if(HEADROOM_FUZZ)
   return() # this build is for the fuzzers alone
 endif()
