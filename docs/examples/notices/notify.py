@@ -1,6 +1,9 @@
 """Posts each threshold entry of the decision log to a webhook, once:
 
-    headroom audit --follow --json --warnings --all-regions | python3 notify.py URL sent.db
+    headroom audit --node 10.0.0.1:7400,10.0.0.2:7400,10.0.0.3:7400 --follow --json --warnings --all-regions |
+        python3 notify.py URL sent.db
+
+With several nodes in --node, the stream goes on while one of them is down.
 
 The receiver learns the customer from `org`. The log has that value in clear only if the node files say
 `safe_attributes: [org]`. If the value must stay out of the log, notify from the client library's hook instead, which

@@ -1,7 +1,9 @@
 /* `headroom audit` on nodes: each has logged what it decided, so one node is asked for the log of each in turn. */
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/minmax.h"
 #include "limiter/policy/amount_text.h"
@@ -9,7 +11,7 @@
 #include "rpc/api/reply.h"
 #include "rpc/msgpack/reader.h"
 
-#define FOLLOW_PAUSE_NS (500 * HR_NS_PER_MS)
+#define FOLLOW_PAUSE_MS 500
 
 /* Who has answered. */
 struct identity {
@@ -28,6 +30,7 @@ struct log_state {
 struct followed {
     struct log_state *logs;
     size_t count;
+    bool is_cut_off; /* no node of --node answers, and that has been reported */
 };
 
 static int take_lines(const struct hr_client *client, struct hr_items lines, struct hr_audit_found *found)
@@ -43,9 +46,9 @@ static int take_lines(const struct hr_client *client, struct hr_items lines, str
     return HR_EXIT_DONE;
 }
 
-/* Returns an exit status. */
+/* Returns an exit status. It does not say again why a node that is away fails. */
 static int search_node(const struct hr_audit_request *request, struct hr_client *client, struct hr_audit_source source,
-                       struct hr_audit_found *found, struct log_state *ret_log)
+                       bool is_away, struct hr_audit_found *found, struct log_state *ret_log)
 {
     struct identity *ret_identity = &ret_log->identity;
     char reached[HR_INSTANT_TEXT_BYTES] = "";
@@ -56,7 +59,7 @@ static int search_node(const struct hr_audit_request *request, struct hr_client 
         const struct hr_params params = {.limit = hr_audit_request_pack(request, &source)}; /* sent as it is */
         enum hr_client_end end = hr_client_call(client, HR_METHOD_AUDIT_SEARCH, &params, &result);
         if (end != HR_CLIENT_ANSWERED) {
-            return hr_ask_fail(client, end);
+            return is_away ? HR_EXIT_UNREACHABLE : hr_ask_fail(client, end);
         }
         struct hr_items lines = {0};
         char position[sizeof(ret_log->position)] = "";
@@ -118,7 +121,7 @@ static int follow_member(const struct hr_audit_request *request, struct hr_clien
     struct log_state now = {0};
     const size_t before = found->count;
     memcpy(source.after, log->position, sizeof(source.after));
-    if (!is_up || search_node(request, client, source, found, &now) != HR_EXIT_DONE) {
+    if (!is_up || search_node(request, client, source, log->is_away, found, &now) != HR_EXIT_DONE) {
         hr_audit_found_cut(found, before);
         if (!log->is_away) {
             (void)report_missing(log->identity.node, "they follow when it answers again");
@@ -167,7 +170,7 @@ static int search_member(const struct hr_audit_request *request, struct hr_clien
         return HR_EXIT_DONE;
     }
     const struct hr_audit_source source = {.node = identity.node, .region = identity.region};
-    int status = search_node(request, client, source, found, &(struct log_state){0});
+    int status = search_node(request, client, source, false, found, &(struct log_state){0});
     return status == HR_EXIT_DONE ? status : report_missing(identity.node, "its search failed");
 }
 
@@ -176,10 +179,15 @@ static int search_others(const struct hr_audit_request *request, struct hr_clien
                          struct followed *followed, struct hr_audit_found *found)
 {
     struct hr_span result, member;
-    int status = hr_ask_call(client, HR_METHOD_MEMBERS, NULL, &result);
-    if (status != HR_EXIT_DONE) {
-        return status;
+    const enum hr_client_end end = hr_client_call(client, HR_METHOD_MEMBERS, &(struct hr_params){0}, &result);
+    const bool was_cut_off = followed != NULL && followed->is_cut_off;
+    if (followed != NULL) {
+        followed->is_cut_off = end != HR_CLIENT_ANSWERED;
     }
+    if (end != HR_CLIENT_ANSWERED) {
+        return was_cut_off ? HR_EXIT_UNREACHABLE : hr_ask_fail(client, end);
+    }
+    int status = HR_EXIT_DONE;
     char *copy = malloc(result.bytes); /* the next call overwrites the result */
     if (copy == NULL) {
         return hr_cmd_fail_errno("cannot hold the list of members", "");
@@ -206,7 +214,7 @@ int hr_audit_search_nodes(const struct hr_audit_request *request, struct hr_audi
     if (status != HR_EXIT_DONE) {
         return status;
     }
-    status = search_node(request, &client, (struct hr_audit_source){0}, found, &first);
+    status = search_node(request, &client, (struct hr_audit_source){0}, false, found, &first);
     if (status == HR_EXIT_DONE && request->reach != HR_AUDIT_NODE) {
         status = search_others(request, &client, &first.identity, NULL, found);
     }
@@ -244,14 +252,16 @@ int hr_audit_follow(const struct hr_audit_request *request)
     }
     own.since = fixed_time(request->since, since);
     own.last = 1;
-    status = search_node(&own, &client, (struct hr_audit_source){0}, &found, &first);
+    status = search_node(&own, &client, (struct hr_audit_source){0}, false, &found, &first);
     hr_audit_found_cut(&found, 0);
     own.last = 0;
     while (status == HR_EXIT_DONE && !ferror(stdout)) {                         /* main reports a failed write */
         (void)search_others(&own, &client, &first.identity, &followed, &found); /* the next round tries again */
         hr_audit_found_print(&own, &found);
         (void)fflush(stdout);
-        (void)nanosleep(&(struct timespec){.tv_nsec = FOLLOW_PAUSE_NS}, NULL);
+        if (poll(&(struct pollfd){.fd = STDOUT_FILENO}, 1, FOLLOW_PAUSE_MS) > 0) {
+            break; /* without events it tells only of an error or a hang-up: the reader has ended */
+        }
     }
     free(found.lines);
     free(followed.logs);

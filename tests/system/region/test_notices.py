@@ -185,6 +185,37 @@ class Notices(case.Case):
         cluster.until("the stream has all entries", lambda: stream.read_text().count("\n") >= len(logged))
         self.assertCountEqual(map(json.loads, stream.read_text().splitlines()), logged)
 
+    def test_follow_outlives_a_listed_node_and_ends_with_its_reader(self):
+        region = self.start()
+        nodes = region.nodes
+        alone, listed, errors = (pathlib.Path(self.folder, name) for name in ("alone", "listed", "errors"))
+        follow = self.command(nodes[0], "--follow", "--json", "--warnings")
+        with_list = [*follow[:3], ",".join(f"{node.host}:{node.rpc_port}" for node in nodes), *follow[4:]]
+        with alone.open("wb") as out, errors.open("wb") as error_out, listed.open("wb") as listed_out:
+            self.spawn(follow, stdout=out, stderr=error_out)
+            self.spawn(with_list, stdout=listed_out)
+        piped = self.spawn(follow, stdout=subprocess.PIPE)
+
+        def notice(org, stream):
+            self.assertNotIn("degraded", nodes[2].ask("check", attributes={"org": org}, cost=800))
+            cluster.until("the stream has it", lambda: f'"{org}"' in stream.read_text())
+
+        notice("first", listed)
+        notice("second", alone)
+        while b'"second"' not in (line := piped.stdout.readline()):
+            self.assertTrue(line)
+        piped.stdout.close()
+        self.assertEqual(piped.wait(cluster.SETTLE_S_MAX), 0)
+
+        nodes[0].kill()
+        region.settle()
+        for i in range(4):  # each takes a round
+            notice(f"down{i}", listed)
+        address = f"{nodes[0].host}:{nodes[0].rpc_port}"
+        self.assertIn(errors.read_text().count(address), (1, 2), "for the members, and for a search under way")
+        nodes[0].start()
+        cluster.until("the other stream catches up", lambda: '"down3"' in alone.read_text())
+
     def test_follow_reads_on_through_rotations(self):
         node = self.start(1, audit="{admitted: 100%, file_max: 64KiB, files: 50}").nodes[0]
         stream = pathlib.Path(self.folder, "stream")
