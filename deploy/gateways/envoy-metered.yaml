@@ -38,6 +38,12 @@ static_resources:
                             end
                             headers:remove("x-api-key")
                             if key then headers:add("x-api-key", key) end
+                            -- The router may rewrite or remove headers, so the calls after the response read these copies.
+                            local copies = {host = ":authority", path = ":path", method = ":method", key = "x-api-key"}
+                            for name, header in pairs(copies) do
+                              local value = headers:get(header)
+                              if value then request:streamInfo():dynamicMetadata():set("checked", name, value) end
+                            end
                           end
                   - name: envoy.filters.http.ratelimit
                     typed_config:
@@ -61,16 +67,16 @@ static_resources:
                           hits_addend: {format: "%RESP(x-used-tokens)%"}
                           actions:
                             - generic_key: {descriptor_key: headroom, descriptor_value: charge}
-                            - request_headers: {descriptor_key: token_key, header_name: x-api-key}
+                            - metadata: {descriptor_key: token_key, metadata_key: {key: checked, path: [{key: key}]}}
                         - apply_on_stream_done: true # for on_status and breakers; it also gives the charge its attributes
                           hits_addend: {format: "%RESPONSE_CODE%"}
                           actions:
                             - metadata: {descriptor_key: headroom, metadata_key: {key: headroom, path: [{key: if_admitted}]}}
                             - remote_address: {}
-                            - request_headers: {descriptor_key: ":authority", header_name: ":authority"}
-                            - request_headers: {descriptor_key: ":path", header_name: ":path"}
-                            - request_headers: {descriptor_key: ":method", header_name: ":method"}
-                            - request_headers: {descriptor_key: api_key, header_name: x-api-key, skip_if_absent: true}
+                            - metadata: {descriptor_key: ":authority", metadata_key: {key: checked, path: [{key: host}]}}
+                            - metadata: {descriptor_key: ":path", metadata_key: {key: checked, path: [{key: path}]}}
+                            - metadata: {descriptor_key: ":method", metadata_key: {key: checked, path: [{key: method}]}}
+                            - metadata: {descriptor_key: api_key, metadata_key: {key: checked, path: [{key: key}]}, skip_if_absent: true}
                         - apply_on_stream_done: true # for refund_on: it repeats the attributes and the hits that the check has paid
                           actions:
                             - metadata:
@@ -83,10 +89,10 @@ static_resources:
                                   descriptor_key: delivered
                                   text: "{0: 'true'}[response.flags / 16384 % 2 + response.flags / 268435456 % 2]"
                             - remote_address: {}
-                            - request_headers: {descriptor_key: ":authority", header_name: ":authority"}
-                            - request_headers: {descriptor_key: ":path", header_name: ":path"}
-                            - request_headers: {descriptor_key: ":method", header_name: ":method"}
-                            - request_headers: {descriptor_key: api_key, header_name: x-api-key, skip_if_absent: true}
+                            - metadata: {descriptor_key: ":authority", metadata_key: {key: checked, path: [{key: host}]}}
+                            - metadata: {descriptor_key: ":path", metadata_key: {key: checked, path: [{key: path}]}}
+                            - metadata: {descriptor_key: ":method", metadata_key: {key: checked, path: [{key: method}]}}
+                            - metadata: {descriptor_key: api_key, metadata_key: {key: checked, path: [{key: key}]}, skip_if_absent: true}
                         - apply_on_stream_done: true # frees the request's slots, if it took any
                           actions:
                             - metadata:

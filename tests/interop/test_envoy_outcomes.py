@@ -196,6 +196,59 @@ class Refunds(Case):
         cluster.until("calls are free", lambda: remaining(self.node, **attributes) == {"spent": 400, "calls": 1000})
 
 
+class Rewrites(Case):
+    """What follows a response has the attributes of the check, whatever the router has made of the headers."""
+    ROUTE = "                        - {match: {prefix: /}, route: {cluster: app}}\n"
+    ROUTES = {ROUTE: """\
+                        - match: {prefix: /v1/}
+                          route: {cluster: app, prefix_rewrite: /, host_rewrite_literal: inner}
+                          request_headers_to_remove: [x-api-key]
+                        - {match: {prefix: /v2/}, route: {cluster: app, prefix_rewrite: /}}
+""" + ROUTE}
+    LIMITS = gateway.LIMITS + """\
+  - {name: paid, key: [api_key], quota: 100/year, refund_on: [5xx], when: {path: "/v*", host: "127.*", method: GET}}
+  - {name: keyless, key: [ip], quota: 500/year, refund_on: [5xx], when: {path: "/v*"}}
+  - {name: inner, key: [api_key], quota: 100/year, refund_on: [5xx], when: {path: "/status/*"}}
+  - {name: tokens, key: [token_key], quota: 1000/year, when: {path: "/v1/*"}}
+  - {name: guesses, key: [api_key], rate: 1000/s, when: {path: /v1/status/401},
+     penalty: {within: 1h, on_status: [401], steps: [{after: 1, do: block, for: 1h}]}}
+"""
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        region = cls.region("nodes", cls.LIMITS)
+        cls.node, cls.envoy = region.nodes[0], cls.sites.start_each(region, region.nodes, cls.ROUTES, ["metered"])[0]
+
+    def send(self, path, headers, source="127.0.0.1"):
+        response = self.envoy.ask(path, headers, source=source)
+        self.assertEqual(response.status, int(path[-3:]))
+        return response.headers["X-RateLimit-Remaining"]
+
+    def test_a_refund_goes_to_the_counters_that_were_charged(self):
+        for prefix in "/v1", "/v2":
+            key = new_key()
+            for path in "/status/200", prefix + "/status/200", prefix + "/status/503":
+                self.send(path, key)
+            attributes = {"api_key": key[0][1], "host": self.envoy.address.split(":")[0], "method": "GET"}
+            cluster.until("the failure is free", lambda attributes=attributes: remaining(
+                self.node, path="/v2/", **attributes) == {"paid": 99})
+            self.assertEqual(remaining(self.node, path="/status/200", **attributes), {"inner": 99})
+
+    def test_a_request_without_a_key_or_with_one_that_is_no_utf_8(self):
+        source, key = new_source(), [("X-Api-Key", b"\xff" + new_key()[0][1].encode())]
+        for headers in [], key:
+            self.assertEqual(self.send("/v1/status/503", headers, source), "99" if headers else "499")
+            cluster.until("it is free", lambda: remaining(self.node, path="/v1/", ip=source) == {"keyless": 500})
+        cluster.until("its key has paid nothing", lambda: self.send("/v1/status/503", key, source) == "99")
+
+    def test_charges_and_reports(self):
+        key = new_key()
+        self.send("/v1/status/401", [*key, ("X-Echo-Used-Tokens", "300")])
+        cluster.until("it is charged", lambda: remaining(self.node, path="/v1/", token_key=key[0][1]) == {"tokens": 700})
+        cluster.until("it is blocked", lambda: not look(self.node, path="/v1/status/401", api_key=key[0][1])["allowed"])
+
+
 class Denials(Case):
     def test_a_denial_is_not_reported(self):
         signals = "signals: {all: {when: {path: /login}, errors: [5xx], min_requests: 99, window: 1h}}\n"
