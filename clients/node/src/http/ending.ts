@@ -1,6 +1,7 @@
 /** How an admitted request ends. */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 
 /** After a hang-up, a handler that has not ended its response counts as running for so long at most. */
@@ -8,8 +9,8 @@ const HANDLER_MS_MAX = 60_000;
 /** One that had begun its response counts as running only until it has written nothing for so long. */
 const WRITE_PAUSE_MS_MAX = 2000;
 
-/** Node sets `upgrade` if the server has handed the socket over to another protocol. */
-type Message = IncomingMessage & { upgrade?: boolean };
+/** Node sets `upgrade` if the server has handed the socket over to another protocol, and `stream` for HTTP/2. */
+type Message = IncomingMessage & { upgrade?: boolean; stream?: ServerHttp2Stream };
 
 const watchers = new WeakMap<Socket, Set<() => void>>();
 const ownListeners = new WeakSet();
@@ -101,10 +102,16 @@ function watchersOf(socket: Socket): Set<() => void> {
   return open;
 }
 
+/** For a response that has ended. In HTTP/2, `socket` stands for the stream, which is destroyed by then in any case. */
+function hasHungUp({ httpVersionMajor, stream, socket }: Message, response: ServerResponse): boolean {
+  if (httpVersionMajor === 2 && stream) return stream.aborted || stream.rstCode !== 0 || !stream.writableFinished;
+  return socket.destroyed || response.destroyed;
+}
+
 /** Calls `listener` with the status of a response that is complete, and never if the client has hung up before that. */
 export function onDelivery(request: Message, response: ServerResponse, listener: (status: number) => void): void {
   const tell = (status: unknown) => {
-    if (!request.socket.destroyed && !response.destroyed) listener(status as number);
+    if (!hasHungUp(request, response)) listener(status as number);
   };
   if (request.upgrade) before(response, "writeHead", tell);
   else onEnd(request, response, () => { tell(response.statusCode); });
