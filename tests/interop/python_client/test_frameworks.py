@@ -4,9 +4,11 @@ import asyncio
 import contextlib
 import functools
 import gc
+import io
 import os
 import re
 import runpy
+import socket
 import unittest.mock
 from typing import Annotated
 
@@ -23,7 +25,7 @@ import headroom
 import headroom.django
 import headroom.fastapi
 import headroom.flask
-from django.http import HttpResponse, StreamingHttpResponse
+from django.http import FileResponse, HttpResponse, StreamingHttpResponse
 from django.urls import path
 from django.utils.decorators import method_decorator
 from django.views import View
@@ -48,6 +50,7 @@ class Case(NodeCase):
   - {name: units, key: api_key, rate: 1/d, burst: 1000}
   - {name: users, key: user, rate: 1/d, burst: 20}
   - {name: streams, key: api_key, when: {path: /stream}, slots: 1}
+  - {name: failures, key: api_key, when: {path: /file}, quota: 100/year, refund_on: [2xx]}
 """
 
     def setUp(self):
@@ -230,6 +233,34 @@ class Django(Case):
             self.assert_costs(send, {"/plain": 1, "/async": 1, "/exempt": 0, "/whole": 2, "/method": 3, "/dispatch": 4,
                                      "/set?rows=ab": 2, "/api": 3})
             self.assertEqual(self.remaining("users", user=self.events[0].attributes["user"]), 4)
+
+    def test_a_stream_is_refunded_if_its_client_leaves_only_after_the_last_byte(self):
+        async def chunks():
+            for _ in range(2):
+                yield bytes(FileResponse.block_size)
+
+        def under_wsgi(headers, count):
+            server, client = socket.socketpair()
+            with server, client:
+                body = iter(django.test.Client().get("/file", headers=headers, **{"gunicorn.socket": server}))
+                for _ in range(count):
+                    next(body)
+                client.close()
+                list(body)
+
+        async def under_asgi(headers, count):
+            body = aiter(await django.test.AsyncClient().get("/file?async", headers=headers))
+            for _ in range(count):
+                await anext(body)
+
+        size = 2 * FileResponse.block_size
+        urlpatterns.append(path("file", lambda request: StreamingHttpResponse(
+            chunks(), headers={"Content-Length": size}) if request.GET else FileResponse(io.BytesIO(bytes(size)))))
+        with django.test.override_settings(MIDDLEWARE=["headroom.django.RateLimitMiddleware"], HEADROOM=self.options):
+            for read in under_wsgi, lambda *arguments: asyncio.run(under_asgi(*arguments)):
+                for count, left in (2, 100), (1, 99):
+                    read({"X-Api-Key": (key := new_key())}, count)
+                    self.assertEqual(self.remaining("failures", api_key=key, path="/file"), left)
 
     def test_a_stream_that_fails_under_asgi_frees_its_slot(self):
         def rows():

@@ -5,7 +5,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Iterable, Mapping, MutableMapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, MutableMapping, Sequence
 from typing import Any, TypeAlias, Unpack
 
 from . import _sources
@@ -26,6 +26,7 @@ App: TypeAlias = Callable[[Scope, Receive, Send], Awaitable[None]]
 Identify: TypeAlias = Callable[[Scope], Identity | None | Awaitable[Identity | None]]
 
 STARTS = frozenset({"http.response.start", "websocket.http.response.start", "websocket.accept"})
+RECEIVE_TURNS = 32  # Of the event loop. Each Starlette BaseHTTPMiddleware further out takes some to pass a message on.
 
 
 class RateLimitMiddleware:
@@ -142,8 +143,9 @@ class _Response:
             await self._release()
 
     async def _watch_receive(self) -> Message:
-        if self._unread:
-            return self._unread.pop(0)
+        return self._unread.pop(0) if self._unread else await self._receive_new()
+
+    async def _receive_new(self) -> Message:
         self._receivers += 1
         try:
             message = await self._receive()
@@ -158,8 +160,10 @@ class _Response:
             return False
         if not (self._is_disconnected or self._receivers or self._unread):
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(0):
-                    self._unread.append(await self._watch_receive())
+                async with _timeout_in_turns(RECEIVE_TURNS):
+                    self._unread.append(message := await self._receive_new())
+                    if message["type"] == "http.request" and not message.get("more_body"):  # A body may come first.
+                        self._unread.append(await self._receive_new())
         return not self._is_disconnected
 
     async def _watch_send(self, message: Message) -> None:
@@ -219,6 +223,27 @@ class _Response:
     async def _release(self) -> None:
         while self._slots:
             await self._slots.pop().release()
+
+
+@contextlib.asynccontextmanager
+async def _timeout_in_turns(turns: int) -> AsyncIterator[None]:
+    """Counts turns of the event loop, since on a busy one any short time may pass within a single turn."""
+    handle: asyncio.Handle
+
+    def count(left: int) -> None:
+        nonlocal handle
+        if left > 0:
+            handle = loop.call_soon(count, left - 1)
+        else:
+            timeout.reschedule(loop.time())
+
+    loop = asyncio.get_running_loop()
+    async with asyncio.timeout(None) as timeout:
+        handle = loop.call_soon(count, turns)
+        try:
+            yield
+        finally:
+            handle.cancel()
 
 
 def _encoded(headers: Iterable[tuple[str, str]]) -> list[tuple[bytes, bytes]]:

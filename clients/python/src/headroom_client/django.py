@@ -17,7 +17,7 @@ from django.http import HttpResponse  # type: ignore[import-untyped]
 from django.utils.module_loading import import_string  # type: ignore[import-untyped]
 
 from ._failover import log
-from ._gate import LARGE_BYTES, Refusal, Request
+from ._gate import LARGE_BYTES, Refusal, Request, body_bytes
 from ._normalize import target_path
 from ._route import EXEMPT, Identity, Route, declaration
 from ._views import Visit, declare, declared, handler_of
@@ -139,8 +139,9 @@ def _finish(request: Any, checks: _Checks, response: Any) -> Any:
     if not response.streaming:
         checks.refund(response.status_code)
     elif hasattr(request, "scope") or checks.owes_refund:
+        size = body_bytes(request.method, response.status_code, response.get("Content-Length"))
         response.streaming_content = (_watched_async if response.is_async else _watched)(
-            response.streaming_content, checks, response.status_code)
+            response.streaming_content, checks, response.status_code, size)
     if response.streaming or len(response.content) > LARGE_BYTES:
         # Other middleware may drop the response without closing it.
         response._resource_closers.append(weakref.finalize(response, checks.end, response.status_code))
@@ -149,10 +150,14 @@ def _finish(request: Any, checks: _Checks, response: Any) -> Any:
     return response
 
 
-def _watched(chunks: Iterator[bytes], checks: _Checks, status: int) -> Iterator[bytes]:
-    """Under ASGI, Django does not close a response whose stream has raised."""
+def _watched(chunks: Iterator[bytes], checks: _Checks, status: int, bytes_left: float) -> Iterator[bytes]:
+    """Refunds before the last bytes, since a client that has them may leave at once. Under ASGI, Django does not close
+    a response whose stream has raised."""
     try:
-        yield from chunks
+        for chunk in chunks:
+            if (bytes_left := bytes_left - len(chunk)) <= 0:
+                checks.refund(status)
+            yield chunk
     except Exception:
         checks.refund(500)
         checks.end(500)
@@ -160,9 +165,12 @@ def _watched(chunks: Iterator[bytes], checks: _Checks, status: int) -> Iterator[
     checks.refund(status)
 
 
-async def _watched_async(chunks: AsyncIterator[bytes], checks: _Checks, status: int) -> AsyncIterator[bytes]:
+async def _watched_async(chunks: AsyncIterator[bytes], checks: _Checks, status: int, bytes_left: float
+                         ) -> AsyncIterator[bytes]:
     try:
         async for chunk in chunks:
+            if (bytes_left := bytes_left - len(chunk)) <= 0 and checks.owes_refund:
+                await sync_to_async(checks.refund)(status)
             yield chunk
     except Exception:
         await sync_to_async(checks.refund)(500)
