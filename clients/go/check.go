@@ -110,6 +110,9 @@ func (c *Client) answerTo(r *request) (answer, error) {
 	if err != nil {
 		return c.applyFailMode(err)
 	}
+	if a.Refundable {
+		c.region.sendReportCostsFrom(time.Time{})
+	}
 	if a.Degraded {
 		c.region.avoid(r.node)
 	}

@@ -316,3 +316,11 @@ func TestDegradedAnswerDoesNotLeadBackToASilentNode(t *testing.T) {
 		t.Errorf("tried the silent node %d times, want once", got)
 	}
 }
+
+func TestLifetimeQuotaHasNoWindow(t *testing.T) {
+	d, err := start(t, "limits: [{name: credits, key: api_key, quota: 5/lifetime}]").Check(nodetest.Context(t), key)
+	check(t, err)
+	if len(d.Limits) != 1 || d.Limits[0].Window != 0 {
+		t.Errorf("got %+v", d.Limits)
+	}
+}

@@ -47,7 +47,7 @@ type Limit struct {
 	Remaining  int64
 	RetryAfter time.Duration // Negative if waiting does not help.
 	ResetAfter time.Duration // Negative for a quota per lifetime.
-	Window     time.Duration // The time that Limit is for. Zero for slots.
+	Window     time.Duration // The time that Limit is for. Zero for slots and for a quota per lifetime.
 	Refills    bool          // Its units return one by one over Window.
 	MoreAfter  time.Duration // For a sliding limit that admits, the time until Remaining grows. Zero if not known.
 	Lease      string        // Set if slots were taken.
@@ -132,6 +132,9 @@ func readLimit(v *wire.Value) (l Limit) {
 		case "share":
 			l.Share = v.Bool()
 		}
+	}
+	if l.ResetAfter < 0 {
+		l.Window = 0
 	}
 	return l
 }

@@ -16,6 +16,7 @@ import (
 const (
 	returnAfter      = 30 * time.Second // Clients go back to their first node, so that load evens out after restarts.
 	throttleIDsAfter = 30 * time.Second // Once a throttle's id is refused, throttles have none for so long.
+	reportCostsAfter = 30 * time.Second // Likewise for a report's cost of 0, unless a decision is refundable before then.
 
 	avoidEvery  = 100 * time.Millisecond // Answers that were under way must not move the client round the ring.
 	passOverFor = 5 * time.Second        // A silent node may be the cause of the others' degraded answers.
@@ -39,6 +40,7 @@ type region struct {
 	outage        *Error // While it is set, calls fail at once, but for a probe now and then.
 	probeAt       time.Time
 	throttleIDsAt time.Time
+	reportCostsAt time.Time
 	closed        bool
 }
 
@@ -87,8 +89,19 @@ func (g *region) newRequest(method string, params wire.Params) *request {
 	}
 	g.mu.Lock()
 	mayGenerateID := method != "throttle" || time.Now().After(g.throttleIDsAt)
+	dropsCost := method == "report" && time.Now().Before(g.reportCostsAt)
 	g.mu.Unlock()
-	return newRequest(method, params, timeout, mayGenerateID)
+	r := newRequest(method, params, timeout, mayGenerateID)
+	if dropsCost {
+		r.dropZeroCost()
+	}
+	return r
+}
+
+func (g *region) sendReportCostsFrom(at time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.reportCostsAt = at
 }
 
 // complete makes attempts until the request is done, its time is over, or all nodes refuse connections.
@@ -121,6 +134,9 @@ func (g *region) complete(r *request) {
 		if r.timeLeft <= 0 {
 			break
 		}
+	}
+	if r.costRefused {
+		g.sendReportCostsFrom(time.Now().Add(reportCostsAfter))
 	}
 	if !r.done || r.metOlderNode {
 		g.conclude(r, time.Since(started))

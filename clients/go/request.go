@@ -59,6 +59,7 @@ type request struct {
 	inDoubt      bool
 	resendsToken bool
 	metOlderNode bool
+	costRefused  bool
 
 	done   bool
 	node   *node // That of the last attempt.
@@ -109,11 +110,16 @@ func (r *request) answer(result []byte, errorText string) {
 		r.fail(err, err.Code != CodeUnavailable || methods[r.method]&decides == 0)
 	case err.Code == CodeUnauthenticated && !r.resendsToken:
 		r.resendsToken = true // The node may have learnt the token since the connection was opened.
+	case err.unknownKey == "cost" && r.dropZeroCost():
+		r.costRefused = true
 	default:
-		// A node that refuses a report's cost of 0 refunds nothing anyway.
-		isHint := slices.Contains(hints, err.unknownKey) || r.method == "report" && err.unknownKey == "cost" && r.params["cost"] == int64(0)
-		r.done = !isHint || !r.drop(err.unknownKey)
+		r.done = !slices.Contains(hints, err.unknownKey) || !r.drop(err.unknownKey)
 	}
+}
+
+// dropZeroCost removes a report's cost of 0, and reports whether it had one. A node that refuses it refunds nothing anyway.
+func (r *request) dropZeroCost() bool {
+	return r.method == "report" && r.params["cost"] == int64(0) && r.drop("cost")
 }
 
 // drop removes a parameter, also from each check of a batch. It reports whether there was one.

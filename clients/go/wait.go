@@ -100,7 +100,7 @@ func (c *Client) withTimeUntilTokens(ctx context.Context, params wire.Params, d 
 // pause returns the time to wait before a denied request is sent again.
 func (d Decision) pause() time.Duration {
 	denying := d.limitNames(Limit.denies)
-	slots := d.limitNames(func(l Limit) bool { return l.denies() && l.Window == 0 })
+	slots := d.limitNames(func(l Limit) bool { return l.denies() && l.Window == 0 && l.ResetAfter >= 0 })
 	if len(denying) > 0 && len(slots) == len(denying) {
 		return max(min(d.RetryAfter, maxSlotPause), minWaitPause)
 	}

@@ -244,9 +244,10 @@ class Rewrites(Case):
 
     def test_charges_and_reports(self):
         key = new_key()
-        self.send("/v1/status/401", [*key, ("X-Echo-Used-Tokens", "300")])
-        cluster.until("it is charged", lambda: remaining(self.node, path="/v1/", token_key=key[0][1]) == {"tokens": 700})
-        cluster.until("it is blocked", lambda: not look(self.node, path="/v1/status/401", api_key=key[0][1])["allowed"])
+        path, value = "/v1/status/401", key[0][1]
+        self.send(path, [*key, ("X-Echo-Used-Tokens", "300")])
+        cluster.until("it is charged", lambda: remaining(self.node, path=path, token_key=value) == {"tokens": 700})
+        cluster.until("it is blocked", lambda: not look(self.node, path=path, api_key=value)["allowed"])
 
 
 class Denials(Case):

@@ -124,6 +124,6 @@ function denying(decision: Decision) {
 function pauseAfter(denial: Decision): number {
   if (denial.retryAfterMs === null) return Infinity;
   const limits = denying(denial);
-  const lacksOnlySlots = limits.length > 0 && limits.every((limit) => !limit.windowMs);
+  const lacksOnlySlots = limits.length > 0 && limits.every((limit) => !limit.windowMs && limit.resetAfterMs >= 0);
   return Math.max(Math.min(denial.retryAfterMs, lacksOnlySlots ? SLOTS_PAUSE_MS : Infinity), PAUSE_MS_MIN);
 }

@@ -10,7 +10,7 @@ export interface Limit {
   readonly retryAfterMs: number | null;
   /** -1 for a quota per lifetime. */
   readonly resetAfterMs: number;
-  /** The time that `limit` is for. Slots have none. */
+  /** The time that `limit` is for. Slots and a quota per lifetime have none. */
   readonly windowMs?: number;
   /** It is the rate of a `throttle`, which has no `windowMs` either. */
   readonly throttle?: true;
@@ -92,7 +92,7 @@ function readLimit(row: unknown): Limit {
     remaining: integer(fields.remaining),
     retryAfterMs: readWait(fields.retry_after_ms),
     resetAfterMs: integer(fields.reset_after_ms),
-    windowMs: optional(integer, fields.window_ms),
+    windowMs: fields.reset_after_ms === -1 ? undefined : optional(integer, fields.window_ms),
     refills: fields.refills === true,
     moreAfterMs: optional(integer, fields.more_after_ms),
     lease: optional(text, fields.lease),

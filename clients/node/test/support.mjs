@@ -22,13 +22,14 @@ export async function startNode(limits) {
 }
 
 /** A way to the node that refuses these parameters, as a node of an older release does. */
-export async function olderNode(t, node, unknownKeys) {
+export async function olderNode(t, node, unknownKeys, onRefusal = () => {}) {
   const relay = net.createServer((socket) => {
     const upstream = net.connect(node.port, "127.0.0.1").on("error", () => socket.destroy());
     upstream.pipe(socket).on("close", () => upstream.destroy());
     const forward = async () => {
       for await (const request of decodeMultiStream(socket)) {
         const key = unknownKeys.find((name) => name in request[3][0]);
+        if (key) onRefusal();
         if (key) socket.write(encode([1, request[1], `INVALID_ARGUMENT: unknown key "${key}"`, null]));
         else upstream.write(encode(request));
       }

@@ -122,6 +122,18 @@ class Rules(unittest.TestCase):
                 self.assertIsInstance(script.call("throttle", {"key": "k"}, events), headroom.Unavailable)
                 self.assertEqual(len(script.attempts), 2)
 
+    def test_a_refused_cost_of_0_is_left_out_of_reports_for_a_while_or_until_a_decision_is_refundable(self):
+        def costs(events, cost=0):
+            script.call("report", CHECK | {"cost": cost}, events)
+            return [params.get("cost") for _, params in script.attempts]
+
+        script, refusal = Script(), 'INVALID_ARGUMENT: unknown key "cost"'
+        self.assertEqual([costs([refusal, OK]), costs([OK]), costs([refusal], 2)], [[0, None], [None], [2]])
+        script.now += 31
+        self.assertEqual(costs([refusal, OK]), [0, None])
+        script.call("check", CHECK, [{"allowed": True, "refundable": True}])
+        self.assertEqual(costs([OK]), [0])
+
     def test_a_full_pool_drops_the_id_only_if_nothing_is_in_doubt(self):
         script = Script()
         for full in FULL, *FULL_IN_RELEASES:

@@ -3,6 +3,7 @@ import asyncio
 import contextlib
 import decimal
 import http.client
+import itertools
 import json
 import os
 import pathlib
@@ -18,6 +19,7 @@ import headroom
 import websockets.exceptions
 import websockets.sync.client
 from headroom.asgi import RateLimitMiddleware
+from starlette.middleware.base import BaseHTTPMiddleware
 from support import PATIENT, ROOT, NodeCase, cluster, new_key, until
 
 EXAMPLES = ROOT / "clients" / "python" / "examples"
@@ -80,6 +82,7 @@ limits:
   - {name: smooth, key: path, when: {path: "/smooth*"}, algorithm: leaky_bucket, rate: 1/h, burst: 5}
   - {name: quick, when: {path: /quick}, algorithm: leaky_bucket, rate: 5/s, burst: 5}
   - {name: paid, key: api_key, when: {path: /paid}, quota: 100/year, refund_on: [5xx, timeout]}
+  - {name: credits, key: api_key, when: {path: /credits}, quota: 5/lifetime}
 """
 
     def setUp(self):
@@ -153,6 +156,30 @@ limits:
             scope = scope_of([("X-Api-Key", self.key.encode())], path=b"/paid")
             self.assertRaises(error, self.call, self.wrap(broken, report=True), scope, received=received)
             self.assertEqual(self.remaining("paid", api_key=self.key, path="/paid"), left)
+
+    def test_a_hang_up_is_seen_through_starlette_s_middleware(self):
+        async def failing(scope, receive, send):
+            if scope["reads"]:
+                await receive()
+            if hangs_up:
+                received.put_nowait({"type": "http.disconnect"})
+            await send({"type": "http.response.start", "status": 503})
+            await send({"type": "http.response.body"})
+
+        app = self.wrap(failing)
+        for layers in range(5):
+            for hangs_up, reads in itertools.product((False, True), repeat=2):
+                key, received = new_key(), asyncio.Queue()
+                received.put_nowait({"type": "http.request", "body": b"a"})
+                scope = scope_of([("X-Api-Key", key.encode())], path=b"/paid")
+                self.runner.run(app(scope | {"reads": reads}, received.get, asyncio.Queue().put))
+                self.assertEqual(self.remaining("paid", api_key=key, path="/paid"), 100 - hangs_up, layers)
+            app = BaseHTTPMiddleware(app, lambda request, call_next: call_next(request))
+
+    def test_a_quota_per_lifetime_has_no_window(self):
+        scope = scope_of([("X-Api-Key", self.key.encode())], path=b"/credits")
+        self.assertIn('"credits";q=5', self.call(self.wrap(), scope).headers["ratelimit-policy"].split(", "))
+        self.assertEqual([limit.window for limit in scope["headroom"].limits if limit.name == "credits"], [None])
 
     def test_a_delay_is_waited_out_and_one_beyond_max_delay_is_denied(self):
         middleware, began_at = self.wrap(), time.monotonic()

@@ -29,6 +29,7 @@ export class Call {
   isInDoubt = false;
   isRepeatable: boolean;
   wasUnauthenticated = false;
+  wasCostRefused = false;
   #hasGeneratedId = false;
   #idExpiresAt = Infinity;
 
@@ -64,6 +65,11 @@ export class Call {
     }
   }
 
+  /** A node that refuses a report's cost of 0 refunds nothing anyway. False: the request has none. */
+  dropZeroCost(): boolean {
+    return this.method === "report" && this.params.cost === 0 && this.#dropHint("cost");
+  }
+
   /** True if the request is worth another attempt, for which it may have been changed. */
   #recover(error: HeadroomError): boolean {
     const key = unknownKey(error);
@@ -75,9 +81,8 @@ export class Call {
     }
     // The node may have learnt the token since the connection was opened.
     if (error.code === "UNAUTHENTICATED" && !this.wasUnauthenticated) return (this.wasUnauthenticated = true);
-    // A node that refuses a report's cost of 0 refunds nothing anyway.
-    const isNoRefund = this.method === "report" && key === "cost" && this.params.cost === 0;
-    return key !== undefined && (HINTS.has(key) || isNoRefund) && this.#dropHint(key);
+    if (key === "cost" && this.dropZeroCost()) return (this.wasCostRefused = true);
+    return key !== undefined && HINTS.has(key) && this.#dropHint(key);
   }
 
   #mayRetry(isInDoubt: boolean): boolean {

@@ -19,6 +19,8 @@ const OUTAGE_NODES = 3;
 const MOVE_INTERVAL_MS = 100;
 /** For so long, they do not move it to a node that has not answered. It may be on the same side of a partition. */
 const AVOID_MS = 5000;
+/** Once a report's cost of 0 is refused, reports have none for so long, or until a decision is refundable. */
+const REPORT_COSTS_AFTER_MS = 30_000;
 
 export interface FailoverOptions extends Pick<Settings, "tls" | "token"> {
   timeoutMs: number;
@@ -39,6 +41,7 @@ export class Failover {
   #current: Address;
   #returnAt = 0;
   #moveAt = 0;
+  #reportCostsAt = 0;
   readonly #failedAt = new Map<Address, number>();
   #answers = 0;
   /** While all nodes fail, calls fail at once with this reason, but for one probe now and then. */
@@ -95,12 +98,15 @@ export class Failover {
       this.#outage.probeAt = startedAt + this.patienceMs; // This call is the probe.
     }
     if (startedAt >= this.#returnAt) this.#current = this.#first;
+    if (startedAt < this.#reportCostsAt) call.dropZeroCost();
     const failures = new Map<Address, string>();
     const answers = this.#answers;
     await this.#clock.during(async () => {
       if (this.#owners && !this.#outage) await this.#tryOwner(this.#owners, call, deadline, failures);
       await this.#tryInTurn(call, deadline, failures);
     });
+    if (call.wasCostRefused) this.#reportCostsAt = performance.now() + REPORT_COSTS_AFTER_MS;
+    else if ((call.outcome as Fields | null | undefined)?.refundable === true) this.#reportCostsAt = 0;
     // A call that is done although its answer was lost has made only one attempt.
     if (!call.isDone && this.#answers === answers && failures.size >= Math.min(this.nodes.length, OUTAGE_NODES)) {
       const now = performance.now();

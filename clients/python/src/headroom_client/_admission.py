@@ -105,8 +105,8 @@ class Wait(Admission):
         if denial.retry_after is None:
             raise Denied(denial)
         pause, denying = denial.retry_after, _denying(denial)
-        if denying and all(limit.window is None for limit in denying):  # Slots may be released at any moment.
-            pause = min(pause, SLOT_POLL_INTERVAL)
+        if denying and all(limit.window is None and limit.reset_after < math.inf for limit in denying):
+            pause = min(pause, SLOT_POLL_INTERVAL)  # Slots may be released at any moment.
         if (pause := max(pause, PAUSE_MIN)) > self._left():
             raise Denied(denial)
         return pause

@@ -30,7 +30,7 @@ class Limit:
     reset_after: float
     """`math.inf` for a quota per lifetime."""
     window: float | None = None
-    """The time that `limit` is for. None for slots, or with `window_unknown`."""
+    """The time that `limit` is for. None for slots, for a quota per lifetime, or with `window_unknown`."""
     lease: str | None = None
     """Set if slots were taken."""
     region_remaining: int | None = None
@@ -58,7 +58,7 @@ class Limit:
             remaining=row["remaining"],
             retry_after=_wait(row["retry_after_ms"]),
             reset_after=row["reset_after_ms"] / 1000 if row["reset_after_ms"] >= 0 else math.inf,
-            window=row["window_ms"] / 1000 if row.get("window_ms") else None,
+            window=row["window_ms"] / 1000 if row.get("window_ms") and row["reset_after_ms"] >= 0 else None,
             lease=row.get("lease"),
             region_remaining=row.get("region_remaining"),
             share=row.get("share", False),

@@ -44,6 +44,7 @@ RETURN_AFTER = 30.0  # Clients go back to their first node, so that the load eve
 MOVE_INTERVAL = 0.1  # If all nodes give degraded answers, a client moves on no more often than this.
 SILENT_FOR = 5.0  # For so long after a timeout, a degraded answer does not lead to that node.
 THROTTLE_IDS_AFTER = 30.0  # Once a throttle's id is refused, throttles have none for so long. It saves a round trip.
+REPORT_COSTS_AFTER = 30.0  # Likewise for a report's cost of 0, unless a decision is refundable before then.
 OUTAGE_NODES = 3  # So many nodes stand for all, since a call has no time for many more silent ones.
 WARNING_INTERVAL = 5.0
 PLACEMENT_WAIT = 0.05  # A call that asks a silent node for its placement is late by no more than this.
@@ -98,9 +99,13 @@ Steps: TypeAlias = Generator[Exchange | float, None, T]
 class Request:
     """One request over all its attempts. `outcome` is its result, or the latest error."""
 
-    def __init__(self, method: str, params: Mapping[str, Any], timeout: float, *, throttle_ids: bool = True) -> None:
+    def __init__(self, method: str, params: Mapping[str, Any], timeout: float, *, throttle_ids: bool = True,
+                 report_costs: bool = True) -> None:
         self.method = method
         self.params = {key: value for key, value in params.items() if value is not None}
+        if not report_costs and self._can_do_without("cost"):
+            del self.params["cost"]
+        self.has_dropped_cost = False
         self.outcome: Any = Unavailable("DEADLINE_EXCEEDED", "the timeout was over before the request was sent")
         self.is_done = self.is_in_doubt = self.was_unauthenticated = self.met_older_node = False
         self.is_repeatable = method in IDEMPOTENT or "id" in self.params or bool(params.get("peek"))
@@ -140,6 +145,7 @@ class Request:
             self.outcome, self.was_unauthenticated = outcome, True
         elif (key := unknown_key(outcome)) and self._can_do_without(key) and self._drop(key):
             self.outcome = outcome
+            self.has_dropped_cost |= key == "cost"
         else:
             self.outcome, self.is_done = outcome, True
 
@@ -201,6 +207,7 @@ class Failover:
         self._silent_until = dict.fromkeys(self.nodes, -math.inf)
         self._answers = 0
         self._probe_at = self._return_at = self._move_at = self._warn_at = self._throttle_ids_at = -math.inf
+        self._report_costs_at = -math.inf
 
     def warn(self, message: str) -> None:
         if self.clock() >= self._warn_at:
@@ -239,15 +246,21 @@ class Failover:
     def send(self, calls: Sequence[tuple[str, Mapping[str, Any]]]) -> Steps[list[Request]]:
         """The finished requests. Raises if one cannot be encoded."""
         timeout = self.timeout if all(method in DECIDES for method, _ in calls) else self._long_timeout
-        throttle_ids = self.clock() >= self._throttle_ids_at
-        requests = [Request(method, params, timeout, throttle_ids=throttle_ids) for method, params in calls]
+        now = self.clock()
+        requests = [Request(method, params, timeout, throttle_ids=now >= self._throttle_ids_at,
+                            report_costs=now >= self._report_costs_at) for method, params in calls]
         try:
             yield from self._complete(requests, self.deadline_clock() + timeout)
         finally:
             if self.denials and any(method not in KEEPS_DENIALS for method, _ in calls):
                 self.denials = Denials()
-        if any(request.met_older_node for request in requests):
-            self._throttle_ids_at = self.clock() + THROTTLE_IDS_AFTER
+        for request in requests:
+            if request.met_older_node:
+                self._throttle_ids_at = self.clock() + THROTTLE_IDS_AFTER
+            if request.has_dropped_cost:
+                self._report_costs_at = self.clock() + REPORT_COSTS_AFTER
+            elif isinstance(request.outcome, dict) and request.outcome.get("refundable"):
+                self._report_costs_at = -math.inf
         return requests
 
     def check_many(self, checks: Iterable[Mapping[str, Any]]) -> Steps[list[Request]]:
