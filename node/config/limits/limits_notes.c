@@ -213,7 +213,7 @@ static void note_numbers(struct hr_notes *notes, const struct hr_limit *limit, u
     if (hr_limit_is_strict(limit) && !limit->denies_all && limit->rule.capacity < region_count) {
         hr_notes_add(notes,
                      "the global limit %s holds %" PRIu64 " for %" PRIu32
-                     " regions: less than one each, so no region is guaranteed a reserve",
+                     " regions: less than one each, so a region may have to borrow every unit",
                      subject.text, limit->rule.capacity, region_count);
     }
 }

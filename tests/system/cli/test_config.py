@@ -120,7 +120,7 @@ class Config(cli.Case):
         node = NODE + self.gossip("127.0.0.1") + "limits: l.yaml\n"
         path = self.write("n.yaml", node + "regions: {eu: {}, us: {}, ap: {}}\n")
         note = ("the global limit small holds 2 for 3 regions: less than one each, "
-                "so no region is guaranteed a reserve")
+                "so a region may have to borrow every unit")
         self.assertEqual(self.summary(path),
                          f"n.yaml: ok, node eu-1 in region eu\nl.yaml: ok, 3 limits\nnote: {note}\n")
         self.assertIn(f'],"notes":["{note}"]}}', self.prints("config", "check", "--json", path))
