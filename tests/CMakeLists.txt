@@ -44,7 +44,7 @@ headroom_tests(unit/bench USES bench_codec)
 
 # These try many schedules. The slowest start first, so that a parallel run does not end on one of them.
 set(heavy unit/region/ownership/ownership unit/region/routing/router unit/node/core/caps unit/node/core/cap_customers
-          unit/node/core/cap_reboots unit/node/core/worker_pool)
+          unit/node/core/cap_reboots unit/node/core/cap_regions unit/node/core/cap_timeline unit/node/core/worker_pool)
 headroom_label(heavy ${heavy})
 set_tests_properties(${heavy} unit/limiter/persist/save unit/node/shard/shard PROPERTIES COST 100 TIMEOUT 1200)
 
