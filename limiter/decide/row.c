@@ -216,7 +216,7 @@ void hr_row_report(const struct hr_limiter *limiter, const struct hr_touched *to
 /* --- the levels of warn_at --- */
 
 /* A counter that denies for lack of room counts as full once no more than one such part is left. Before that, one
- * large cost must not announce the end of a quota. Not so for a lifetime, where such a part may be many top-ups. */
+ * large cost must not announce the end of a quota. */
 #define FULL_PARTS 10
 
 uint8_t hr_row_level(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, uint64_t cost)
@@ -233,7 +233,7 @@ uint8_t hr_row_level(const struct hr_limit *limit, uint64_t capacity, uint64_t r
 
 uint8_t hr_row_reached(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, bool lacks_room)
 {
-    const bool is_full = lacks_room && remaining <= capacity / FULL_PARTS && limit->rule.unit != HR_LIFETIME;
+    const bool is_full = lacks_room && remaining <= capacity / FULL_PARTS;
     return hr_row_level(limit, capacity, is_full ? 0 : remaining, 0);
 }
 

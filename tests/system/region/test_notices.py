@@ -113,17 +113,18 @@ class Notices(case.Case):
         self.assertNotEqual(bought[0]["id"], bought[1]["id"])
         self.assertRegex(bought[0]["attributes"]["buyer"], "^#[0-9a-f]{32}$")
 
-    def test_a_large_request_for_credits_and_a_penalty_bring_no_notice(self):
+    def test_a_large_request_and_a_penalty_bring_no_notice_but_the_end_of_credits_does(self):
         (node,) = self.start(size=1).nodes
-        account, member = {"account": "a", "amount": 11000}, {"member": "m"}
-        self.assertEqual([node.ask("check", attributes=account, cost=cost)["allowed"] for cost in (10001, 1000)],
+        account, member = {"account": "a", "amount": 1005}, {"member": "m"}
+        self.assertEqual([node.ask("check", attributes=account, cost=cost)["allowed"] for cost in (500, 600)],
                          [True, False])
         node.ask("check", attributes=member, cost=600)
         node.ask("report", attributes=member, status=401)
         reduced = node.ask("check", attributes=member)
         self.assertEqual((reduced["warning"], reduced.get("warning_percent")), (True, None))
         self.assertEqual(entries([node]), [])
-        self.assertEqual(node.ask("check", attributes=account, cost=999)["warning_percent"], 100)
+        self.assertEqual([node.ask("check", attributes=account, cost=cost)["allowed"] for cost in (500, 10)],
+                         [True, False])
         self.assertEqual([(entry["name"], entry["percent"]) for entry in entries([node])], [("credits", 100)])
 
     def test_two_regions_agree_on_the_id(self):
