@@ -104,7 +104,9 @@ function watchersOf(socket: Socket): Set<() => void> {
 
 /** For a response that has ended. In HTTP/2, `socket` stands for the stream, which is destroyed by then in any case. */
 function hasHungUp({ httpVersionMajor, stream, socket }: Message, response: ServerResponse): boolean {
-  if (httpVersionMajor === 2 && stream) return stream.aborted || stream.rstCode !== 0 || !stream.writableFinished;
+  if (httpVersionMajor === 2 && stream) {
+    return stream.aborted || stream.rstCode !== 0 || !stream.headersSent || !stream.writableFinished;
+  }
   return socket.destroyed || response.destroyed;
 }
 
