@@ -10,11 +10,12 @@ import fastify from "fastify";
 import { Client } from "headroom-client";
 import { headroom } from "headroom-client/express";
 import { headroom as plugin } from "headroom-client/fastify";
-import { get, olderNode, PATIENT, serve, serveFastify, startNode, until, usage } from "./support.mjs";
+import { get, olderNode, PATIENT, serve, serveFastify, slowNode, startNode, until, usage } from "./support.mjs";
 
 const node = await startNode(`limits:
   - {name: paid, key: api_key, quota: 100/year, refund_on: [2xx, 5xx]}
   - {name: marker, key: api_key, when: {path: /marker}, quota: 100/year, refund_on: [2xx]}
+  - {name: recent, key: api_key, when: {path: /late}, algorithm: sliding_log, rate: 100/2s, refund_on: [2xx]}
   - {name: credits, key: buyer, quota: 5/lifetime}
 `);
 after(node.stop);
@@ -50,7 +51,7 @@ test("HTTP/2: a complete response is refunded, and one that is cut off is not", 
     session.destroy();
   };
   const cases = [["/ok", "GET"], ["/ok", "HEAD"], ["/large", "GET"], ["/throws", "GET"],
-    ["/slow", "GET", (stream) => stream.close(NGHTTP2_NO_ERROR)],
+    ...["GET", "HEAD"].map((method) => ["/slow", method, (stream) => stream.close(NGHTTP2_NO_ERROR)]),
     ...cuts.flatMap((cut) => [["/slow", "GET", cut], ["/large", "GET", cut]])];
   for (const [path, method, cut] of cases) {
     const key = randomUUID();
@@ -73,6 +74,23 @@ test("Express: an exception is refunded, unless it cuts off a response that has 
     await get(port, "/marker", headers);
     assert.equal(await charged(headers["X-Api-Key"]), expected, path);
   }
+});
+
+test("a check that is answered after its charge has expired refunds no later charge", async (t) => {
+  const answers = new EventEmitter();
+  const slow = new Client({ nodes: await slowNode(t, node, once(answers, "release")), ...PATIENT });
+  const port = await serve(t, express().use(headroom({ client: slow })).use((_request, response) => response.end()));
+  const attributes = { api_key: randomUUID(), path: "/late" };
+  const used = () => usage(client, attributes);
+  const response = get(port, "/late", { "X-Api-Key": attributes.api_key });
+  await until(async () => (await used()).paid === 1);
+  await until(async () => (await used()).recent === 0);
+  await client.check(attributes, { limits: ["recent"], cost: 5 });
+  answers.emit("release");
+  await response;
+  await until(async () => (await used()).paid === 0);
+  assert.equal((await used()).recent % 5, 0);
+  await slow.close();
 });
 
 test("a report's cost of 0 that is refused is left out until a decision is refundable", async (t) => {

@@ -39,6 +39,16 @@ export async function olderNode(t, node, unknownKeys, onRefusal = () => {}) {
   return `127.0.0.1:${await listen(t, relay)}`;
 }
 
+/** A relay that passes the node's answers on once `released` has resolved. */
+export async function slowNode(t, node, released) {
+  const relay = net.createServer((socket) => {
+    const upstream = net.connect(node.port, "127.0.0.1").on("error", () => socket.destroy());
+    socket.on("error", () => {}).on("close", () => upstream.destroy()).pipe(upstream);
+    released.then(() => upstream.pipe(socket));
+  });
+  return `127.0.0.1:${await listen(t, relay)}`;
+}
+
 /** The units that a key has used, by limit. */
 export async function usage(client, attributes) {
   return Object.fromEntries((await client.usage(attributes)).map(({ name, used }) => [name, used]));

@@ -178,7 +178,7 @@ end
 
 -- Asks about the current request. Returns the status (200: it may pass), headers for the client, and a denial's body.
 function Headroom:check()
-    local check = {headers = describe_request()}
+    local check = {headers = describe_request(), asked_at = ngx.now()}
     ngx.ctx.headroom, checks[request_id()] = check, check
     local response = call(self, format_request(self, "GET", "/v1/auth", check.headers, ""))
     if not response then
@@ -190,7 +190,7 @@ function Headroom:check()
     end
     check.leases = response.headers["X-Headroom-Lease"]
     check.is_refundable = response.headers["X-Headroom-Refundable"] ~= nil
-    check.is_admitted, check.answered_at = response.status == 200, ngx.now()
+    check.is_admitted = response.status == 200
     return response.status, headers, response.body
 end
 
@@ -220,7 +220,7 @@ local function refund_options(self, check)
         return check.is_refundable and ";cost=0" or ""
     end
     local ttl_ms = math.min(#self.nodes * self.timeout + 1000, ID_TTL_MS_MAX)
-    local age_ms = math.max(math.ceil((ngx.now() - check.answered_at) * 1000), 0) + 1
+    local age_ms = math.max(math.ceil((ngx.now() - check.asked_at) * 1000), 0) + 1
     return (";id=%s;id_ttl_ms=%d;age_ms=%d"):format(check.refund_id, ttl_ms, age_ms)
 end
 

@@ -34,6 +34,7 @@ struct hr_envoy_exchange {
     size_t bytes;
     uint64_t first_tag, tree_serial;
     uint32_t count, item_count, unanswered;
+    struct hr_wall began_at; /* of a native domain's */
     bool is_native;
     bool has_fault, is_refused; /* is_refused: the fault is no outage */
     struct hr_fault fault;
@@ -441,6 +442,7 @@ static struct hr_envoy_exchange *begin_native(struct hr_channel *channel, const 
         return NULL;
     }
     exchange->is_native = true;
+    exchange->began_at = channel->now.wall;
     for (uint32_t i = 0; i < LITERAL_CALL; i++) {
         if (hr_envoy_native_wants(request, native_methods[i])) {
             begin_call(exchange, request, i);
@@ -485,7 +487,7 @@ static void read_decision(struct hr_envoy_exchange *exchange, struct hr_span res
     }
     if (decision.refundable) {
         struct hr_digits digits;
-        const struct hr_span at = hr_digits_of((uint64_t)(exchange->channel->now.wall.ns / HR_NS_PER_MS), &digits);
+        const struct hr_span at = hr_digits_of((uint64_t)(exchange->began_at.ns / HR_NS_PER_MS), &digits);
         exchange->metadata = hr_envoy_metadata_with(exchange->metadata, HR_ENVOY_REFUND_KEY, at);
     }
 }

@@ -138,6 +138,7 @@ func (g *Gate) check(ctx context.Context, r *Request, p *Pass) *Refusal {
 	if p.question, err = g.question(r); err != nil {
 		return g.refusal(err)
 	}
+	p.asked = time.Now()
 	lease, err := g.ask(ctx, p)
 	if d, ok := denialOf(err); ok {
 		refusal := denial(including(p.paid(), d), p.xRateLimit)

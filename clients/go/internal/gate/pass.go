@@ -29,6 +29,7 @@ type Pass struct {
 	leases       []*headroom.Lease
 	payments     []*payment // One for each limit of those.
 	xRateLimit   bool
+	asked        time.Time // When its check began.
 	owesReport   atomic.Bool
 	tellsOutcome atomic.Bool // To breakers and penalties. Of a request's passes, only one does.
 	hasInner     atomic.Bool
@@ -89,7 +90,7 @@ func (p *Pass) Report(status int, hasHungUp bool) {
 	}) {
 		send(func() error {
 			_, err := client.Refund(ctx, q.attributes, append(q.adjustment(), outcome, headroom.Limits(namesOf(spent)...),
-				headroom.Age(time.Since(spent[0].at)+time.Millisecond))...)
+				headroom.Age(time.Since(p.asked)+time.Millisecond))...)
 			return err
 		})
 	}

@@ -15,6 +15,7 @@ const CHARGES = Symbol.for("headroom.charges");
 /** A check and its answer. */
 export interface Checked extends Answer {
   params: Fields;
+  askedAt: number;
   answeredAt: number;
 }
 
@@ -33,8 +34,9 @@ function byCheck(charges: Charge[]): [Checked, Charge[]][] {
 }
 
 async function ask(session: Session, params: Fields, answer = session.ask("check", params)): Promise<Checked> {
+  const askedAt = performance.now();
   const { decision, error } = await answer;
-  return { decision, error, params, answeredAt: performance.now() };
+  return { decision, error, params, askedAt, answeredAt: performance.now() };
 }
 
 function costOf({ cost = 1 }: Fields): number {
@@ -125,9 +127,9 @@ export class Charges {
   refund(session: Session, status: number): void {
     const due = this.#charges.filter(({ limit, checked }) => checked.decision.refundable && !limit.lease);
     this.#charges = this.#charges.filter((charge) => !due.includes(charge));
-    for (const [{ params, answeredAt }, spent] of byCheck(due)) {
+    for (const [{ params, askedAt }, spent] of byCheck(due)) {
       const { attributes, full_path } = params;
-      const paid = { cost: costOf(params), limits: namesOf(spent), age_ms: Math.ceil(performance.now() - answeredAt) };
+      const paid = { cost: costOf(params), limits: namesOf(spent), age_ms: Math.ceil(performance.now() - askedAt) };
       void session.quietly("report an outcome", session.adjust("refund", { attributes, full_path, status, ...paid }));
     }
   }

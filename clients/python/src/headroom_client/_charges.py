@@ -19,6 +19,7 @@ class Charge(NamedTuple):
     row: Limit
     params: Params
     at: float
+    asked_at: float
     is_refundable: bool
 
 
@@ -31,15 +32,15 @@ class Charges:
     def is_refundable(self) -> bool:
         return any(charge.is_refundable for charge in self.charges)
 
-    def add(self, core: Failover, decision: Decision, params: Params) -> None:
-        self.charges += [Charge(row, params, core.clock(), decision.refundable) for row in decision.limits]
+    def add(self, core: Failover, decision: Decision, params: Params, asked_at: float) -> None:
+        self.charges += [Charge(row, params, core.clock(), asked_at, decision.refundable) for row in decision.limits]
 
     def take_refunds(self, core: Failover) -> list[Params]:
         """For each check the params of a refund, which with a `status` gives back what `refund_on` allows."""
         due = [charge for charge in self.charges if charge.is_refundable]
         self.charges = [charge for charge in self.charges if not charge.is_refundable]
         return [{**subject(earlier), "cost": earlier["cost"], "limits": _names(spent),
-                 "age_ms": math.ceil((core.clock() - spent[0].at) * 1000)}
+                 "age_ms": math.ceil((core.clock() - spent[0].asked_at) * 1000)}
                 for earlier, spent in _by_check(charge for charge in due if not charge.row.lease)]
 
     def check(self, core: Failover, params: Params) -> Steps[Event]:
@@ -90,10 +91,11 @@ class Charges:
         others = [charge for charge in self.charges if charge.row.lease in leases and charge not in charges]
         yield from self._give_back(core, charges + others)
         if others:
+            asked_at = core.clock()
             event = yield from ask(core, "check", earlier | {"limits": _names(others)})
             if not event.decision:
                 return event
-            self.add(core, event.decision, earlier)
+            self.add(core, event.decision, earlier, asked_at)
         return None
 
     def _give_back(self, core: Failover, charges: list[Charge]) -> Steps[None]:

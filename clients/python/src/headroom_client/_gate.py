@@ -93,6 +93,7 @@ class Gate:
         except InvalidArgument as error:
             return _problem(400, detail=error.message, code=error.code)
         params |= {"cost": cost, "limits": limits, "windows": True, "max_delay_ms": round(self._max_delay * 1000)}
+        asked_at = self._core.clock()
         event = yield from record.check(self._core, params)
         if targets and event.decision and event.decision.reason == "rule":
             # An allow rule must hold for the literal path too. It has charged nothing, so that check takes its place.
@@ -111,7 +112,7 @@ class Gate:
             self._core.warn(f"failing closed: {error}")
             decision = (Decision.full() if error.code == "RESOURCE_EXHAUSTED" else
                         Decision.without_node(allowed=False, failure=str(error)))
-        self._note(record, decision, params)
+        self._note(record, decision, params, asked_at)
         return decision or _denial(decision)
 
     def report(self, record: Record, status: Status) -> Steps[None]:
@@ -179,13 +180,13 @@ class Gate:
             return target, quote(root.rstrip("/"), errors="replace").encode() + _normalize.target_path(target)
         return routed, target
 
-    def _note(self, record: Record, decision: Decision, params: Params) -> None:
+    def _note(self, record: Record, decision: Decision, params: Params, asked_at: float) -> None:
         rows = {charge.row.name: charge.row for charge in record.charges}
         merged = rows | {row.name: row for row in decision.limits}
         record.decision = replace(decision, limits=tuple(merged.values())) if rows else decision
         record.x_ratelimit |= self._x_ratelimit
         if decision:
-            record.add(self._core, decision, params)
+            record.add(self._core, decision, params, asked_at)
             record.may_refund_by_mistake = bool(
                 record.attributes or params["limits"] or decision.degraded or decision.refundable)
             record.attributes |= params["attributes"]
