@@ -28,7 +28,7 @@ static void expect(struct row row, bool folds_case)
     struct hr_span value = HR_SPAN("none");
     assert_null(hr_path_pattern_fault(declared.match));
     bool matches = hr_path_key_of(&declared, &request, room, &value);
-    if (matches != (row.value != NULL) || (matches && !hr_span_equal(value, hr_span_of(row.value)))) {
+    if (matches != (row.value != NULL) || (row.value != NULL && !hr_span_equal(value, hr_span_of(row.value)))) {
         fail_msg("%s takes \"%.*s\" from %s", row.pattern, (int)value.bytes, value.at, row.path);
     }
 }
