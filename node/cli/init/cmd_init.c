@@ -86,7 +86,8 @@ static void print_before_start(const struct hr_init_plan *plan)
     (void)printf(
         "\nThe new limits.yaml and tokens are copies of those in %s/nodes/%s, and node.yaml has the defaults.\n"
         "If you have changed these files on the running nodes, make the same changes here first, and add\n"
-        "any lists, databases and keys that they name.\n",
+        "any lists, databases and keys that they name. A node without your api.attributes admits all\n"
+        "requests that limits by those attributes would deny.\n",
         plan->folder, first);
     if (plan->region_count > plan->old_region_count) {
         (void)printf("\nPut this line into every other node file, on the machines and in %s/nodes, and restart those\n"
