@@ -6,6 +6,7 @@ limits:
     amount: {from: bought}
     scope: global
     cap: loose
+    on_partition: observed
 
   # Exports for each week, which begins on the weekday on which the customer signed up.
   - name: exports
