@@ -136,9 +136,9 @@ void hr_hub_send(struct hr_hub *hub, const struct hr_peer *peer, enum hr_peer_me
 
 void hr_hub_flush(struct hr_hub *hub, hr_ns now)
 {
-    for (uint8_t slot = 0; slot < hub->view->peer_count; slot++) {
+    for (uint32_t slot = 0; slot < hub->view->peer_count; slot++) {
         if (hub->peers[slot].count > 0 && (slot == hub->slot || now >= hub->peers[slot].flush_at)) {
-            flush_queue(hub, slot, now);
+            flush_queue(hub, (uint8_t)slot, now);
         }
     }
 }
