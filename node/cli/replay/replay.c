@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "limiter/adjust/adjust.h"
 #include "limiter/adjust/reading.h"
@@ -15,7 +16,7 @@
 /* A little sweeping as requests go by: untouched counters leave long before the table is full. The more so the less
  * room is left, so that a full table is rare where what is live leaves as little as a hundredth free. */
 #define SWEEP_CELLS_LOW 4    /* for each request, up to three quarters full */
-#define SWEEP_CELLS_HIGH 256 /* and where there is no room at all */
+#define SWEEP_CELLS_HIGH 256 /* the most for one request */
 
 /* Sweeping the whole table for one request may cost as much again on the whole, and some passes in advance. */
 #define PASSES_FREE 16
@@ -196,22 +197,24 @@ static void explain(const struct hr_replay *replay, enum hr_err err, struct hr_p
     }
 }
 
-/* From SWEEP_CELLS_LOW at three quarters to SWEEP_CELLS_HIGH at the brim. */
-static uint32_t cells_for(uint32_t used, uint32_t max)
+/* Above three quarters full, a pass over the table takes as many requests as there are free places. */
+static uint32_t cells_for(uint64_t pass_cells, uint32_t used, uint32_t max)
 {
-    uint64_t calm = (uint64_t)max * 3 / 4;
-    if (used <= calm) {
+    hr_assert(used <= max);
+    if (used <= (uint64_t)max * 3 / 4) {
         return SWEEP_CELLS_LOW;
     }
-    return SWEEP_CELLS_LOW + (uint32_t)((used - calm) * (SWEEP_CELLS_HIGH - SWEEP_CELLS_LOW) / (max - calm));
+    uint64_t cells = SWEEP_CELLS_LOW + pass_cells / ((uint64_t)max - used + 1);
+    return (uint32_t)hr_min(cells, (uint64_t)SWEEP_CELLS_HIGH);
 }
 
 static void sweep_some(struct hr_replay *replay, struct hr_now now)
 {
     struct hr_limiter_usage usage = hr_limiter_usage(replay->limiter);
-    uint32_t cells = cells_for(usage.counters, usage.counters_max);
-    cells = hr_max(cells, cells_for(usage.leases, usage.leases_max));
-    cells = hr_max(cells, cells_for(usage.log_blocks, usage.log_blocks_max));
+    uint64_t pass_cells = hr_limiter_cell_count(replay->limiter);
+    uint32_t cells = cells_for(pass_cells, usage.counters, usage.counters_max);
+    cells = hr_max(cells, cells_for(pass_cells, usage.leases, usage.leases_max));
+    cells = hr_max(cells, cells_for(pass_cells, usage.log_blocks, usage.log_blocks_max));
     hr_limiter_sweep(replay->limiter, cells, now);
 }
 
