@@ -172,6 +172,7 @@ static void fill_limit(const struct fixture_limit *from, struct part_of_set *par
                                .cap = from->cap,
                                .on_partition = from->on_partition,
                                .keep_previous = from->keep_previous,
+                               .refund_on = from->refund_on,
                                .durability = from->durability};
     const char *rest = part->key;
     struct hr_span word;

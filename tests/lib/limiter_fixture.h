@@ -33,6 +33,7 @@ struct fixture_limit {
     enum hr_cap_mode cap;
     enum hr_on_partition on_partition;
     bool keep_previous;
+    const struct hr_status_set *refund_on;
 };
 
 struct fixture {

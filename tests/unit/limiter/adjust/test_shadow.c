@@ -14,8 +14,10 @@ static struct fixture node;
 
 static void open_with(enum hr_algorithm algorithm, uint32_t counters_max)
 {
+    static struct hr_status_set failures;
+    hr_status_set_add(&failures, 503);
     const struct fixture_limit limit = {
-        .name = "l", .key = "user", .rule = any_rule(algorithm, 100), .mode = HR_SHADOW};
+        .name = "l", .key = "user", .rule = any_rule(algorithm, 100), .mode = HR_SHADOW, .refund_on = &failures};
     fixture_open(&node, (struct hr_limiter_sizes){
                             .counters_max = counters_max, .leases_max = 8, .log_blocks_max = 8, .limits_max = 1});
     fixture_load(&node, &limit, 1);
@@ -75,6 +77,35 @@ static void a_denied_check_is_neither_cancelled_nor_settled_upwards(void **state
     assert_true(adjust(HR_ADJUST_CHARGE, true, 5, 0));
     assert_int_equal(used(), 85);
     fixture_close(&node);
+}
+
+static bool refund_failure(enum hr_adjust_kind kind, uint64_t cost, uint64_t age_ms)
+{
+    struct fixture_request asked;
+    fixture_request(ANN, cost, &asked);
+    asked.request.age_ms = age_ms;
+    const struct hr_adjustment adjustment = {.kind = kind, .status = 503};
+    return hr_limiter_adjust(node.limiter, &asked.request, adjustment, node.now) == HR_OK;
+}
+
+/* Each check is sent 3 ms before it is decided. */
+static void an_outcome_finds_its_check_by_the_time_when_that_was_sent(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        const enum hr_adjust_kind kind = i == 0 ? HR_ADJUST_REFUND : HR_ADJUST_REPORT;
+        open_with(HR_FIXED_WINDOW, 1024);
+        fixture_pass(&node, MS(10)); /* so that the first one is sent within the window */
+        assert_true(reserve(ANN, 80));
+        fixture_pass(&node, MS(10));
+        assert_false(reserve(ANN, 70));
+        fixture_pass(&node, MS(10));
+        assert_false(refund_failure(kind, 70, 13));
+        assert_int_equal(used(), 80);
+        assert_true(refund_failure(kind, 80, 23));
+        assert_int_equal(used(), 0);
+        fixture_close(&node);
+    }
 }
 
 static void a_denial_that_is_never_settled_takes_no_later_refund(void **state)
@@ -147,6 +178,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_admitted_check_is_settled_in_either_order),
         cmocka_unit_test(a_denied_check_is_neither_cancelled_nor_settled_upwards),
+        cmocka_unit_test(an_outcome_finds_its_check_by_the_time_when_that_was_sent),
         cmocka_unit_test(a_denial_that_is_never_settled_takes_no_later_refund),
         cmocka_unit_test(a_check_that_another_owner_denies_takes_no_refund),
         cmocka_unit_test(a_burst_of_reservations_settles_to_the_admitted_ones),
