@@ -18,8 +18,8 @@ def text_of(notices, pattern):
                  if any(re.fullmatch(pattern, package) for package in heading.split())), None)
 
 
-def check(case, prefix, *shipped):
-    """prefix: of an installed tree. shipped: the packages whose data it has."""
+def check(case, prefix, *shipped, built_in="/"):
+    """prefix: of an installed tree. shipped: the packages whose data it has. built_in: the root that built it."""
     case.assertEqual((prefix / PATH).stat().st_mode & 0o777, 0o644)
     notices = (prefix / PATH).read_text()
     build = (ROOT / "deploy/packages.txt").read_text().partition("[build]")[2].partition("\n\n")[0]
@@ -30,5 +30,5 @@ def check(case, prefix, *shipped):
         case.assertRegex(text_of(notices, package) or "", r"(?i)copyright|public domain", package)
     case.assertIsNone(text_of(notices, "libcmocka-dev"))
     for name in "LGPL-2.1", "GPL-3", "Apache-2.0":
-        licence = pathlib.Path("/usr/share/common-licenses", name)
-        case.assertEqual(sections(notices).get(str(licence)), licence.read_text(), name)
+        licence = f"usr/share/common-licenses/{name}"
+        case.assertEqual(sections(notices).get(f"/{licence}"), pathlib.Path(built_in, licence).read_text(), name)

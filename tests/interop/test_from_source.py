@@ -36,7 +36,7 @@ class FromSource(unittest.TestCase):
         guide = re.search(r"## Build the package\n\n```sh\n(.*?)```", (ROOT / "docs/operate/install.md").read_text(),
                           re.DOTALL)[1]
         self.run_in_source(f"export HEADROOM_WERROR=ON\n{guide}apt-get install -y ./build/release/headroom_*.deb")
-        notices.check(self, self.root / "usr")
+        notices.check(self, self.root / "usr", built_in=self.root)
         self.run_in_source("""
             export HEADROOM_WERROR=ON
             sh deploy/install-packages.sh test
