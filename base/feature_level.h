@@ -28,6 +28,7 @@ enum {
     HR_LEVEL_COMPACT_REPORTS = 5, /* reports to the node have the long form */
     HR_LEVEL_INCIDENTS = 5,       /* the node reads no incidents, so every mark is written as a loss */
     HR_LEVEL_MORE_AFTER = 5,      /* the rows of holds do not say when a sliding limit has its next unit */
+    HR_LEVEL_LAST_BOOT = 5,       /* only gossip tells the node that its store has missed a run */
 
     HR_LEVEL_LIFETIME = 5,    /* a quota per lifetime is refused */
     HR_LEVEL_WEEKDAY = 5,     /* anchor_day is refused for a quota per week */

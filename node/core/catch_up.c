@@ -2,12 +2,13 @@
 
 #include <string.h>
 
+#include "base/feature_level.h"
 #include "base/hash.h"
 #include "base/le.h"
 #include "gossip/message/protocol_level.h"
 #include "node/core/core_state.h"
 
-#define MESSAGE_BYTES 9
+#define MESSAGE_BYTES_MAX 13
 #define FLAG_ASKS 1U
 #define FLAG_CURRENT 2U
 #define FLAG_SERVED 4U
@@ -40,13 +41,16 @@ static uint64_t own_sum(const struct hr_core *first)
 
 static void send_sum(struct hr_core *first, const struct hr_member *to, uint32_t flags, uint64_t sum)
 {
-    uint8_t body[MESSAGE_BYTES];
+    uint8_t body[MESSAGE_BYTES_MAX];
     struct hr_le_writer out = hr_le_writer_of(body, sizeof(body));
     hr_le_write_u8(&out, (uint8_t)(flags | (first->catch_up.is_current ? FLAG_CURRENT : 0) |
                                    (first->catch_up.has_served ? FLAG_SERVED : 0)));
     hr_le_write_u64(&out, sum);
+    if (hr_member_level(to) >= HR_LEVEL_LAST_BOOT) {
+        hr_le_write_u32(&out, hr_estimates_last_boot(first->estimates, to->id));
+    }
     struct hr_peer_message message =
-        hr_peer_message_of(HR_PEER_MESSAGE_CATCH_UP, to->id, (struct hr_span){(const char *)body, sizeof(body)});
+        hr_peer_message_of(HR_PEER_MESSAGE_CATCH_UP, to->id, (struct hr_span){(const char *)body, out.used});
     bool is_near = strcmp(to->region, first->members->all[first->members->self].region) == 0;
     message.channel = is_near ? HR_CHANNEL_PEER : HR_CHANNEL_GOSSIP;
     (void)hr_outbox_put(&first->outbox, &message); /* the question is repeated */
@@ -132,11 +136,15 @@ void hr_catch_up_tick(struct hr_core *first, hr_ns now)
 
 void hr_catch_up_receive(struct hr_core *first, uint32_t member, struct hr_span body)
 {
-    if (body.bytes != MESSAGE_BYTES) {
+    struct hr_le_reader in = hr_le_reader_of(body);
+    const uint8_t flags = hr_le_read_u8(&in);
+    const uint64_t sum = hr_le_read_u64(&in);
+    const uint32_t last_boot = in.used < in.bytes ? hr_le_read_u32(&in) : 0;
+    if (in.failed || in.used != in.bytes) {
         return;
     }
     struct hr_catch_up_member *known = &first->catch_up.round.members[member];
-    uint8_t flags = (uint8_t)body.at[0];
+    hr_core_check_last_boot(first, last_boot);
     if (flags & FLAG_ASKS) {
         send_sum(first, &first->members->all[member], FLAG_ANSWERS, own_sum(first));
     }
@@ -145,7 +153,7 @@ void hr_catch_up_receive(struct hr_core *first, uint32_t member, struct hr_span 
     }
     if (!first->catch_up.is_current) {
         known->flags = flags;
-        known->sum = hr_load64(body.at + 1);
+        known->sum = sum;
         first->is_nudged = true;
     }
 }

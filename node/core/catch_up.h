@@ -5,8 +5,9 @@
  * caught up when it equals a member that is current, or else all members. A node that has served is behind only if a
  * current member differs, because silence must not take it out of service.
  *
- * Message (HR_PEER_MESSAGE_CATCH_UP): flags 1, the sender's checksum 8, little-endian. Within a region it takes the
- * heartbeats' channel, which a restarted node has sooner.
+ * Message (HR_PEER_MESSAGE_CATCH_UP), little-endian: flags 1, the sender's checksum 8, and from HR_LEVEL_LAST_BOOT the
+ * receiver's hr_estimates_last_boot 4. So a node knows that its store is outdated before it serves. Within a region the
+ * message takes the heartbeats' channel, which a restarted node has sooner than gossip.
  *
  * Thread: the first worker's. Pure. Memory: the struct, zero-filled at first. */
 #ifndef HR_NODE_CORE_CATCH_UP_H

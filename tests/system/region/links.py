@@ -20,6 +20,7 @@ class Links:
         self.muted, self.deaf = set(), set()
         ports = {node: (Link(self, node, node.rpc_port), Link(self, node, node.gossip_port)) for node in self.nodes}
         self.relays = [link for pair in ports.values() for link in pair]
+        self.gossip_links = {node: gossip for node, (_, gossip) in ports.items()}
         region.seeds = [f"tcp://{region.host}:{gossip.port}" for _, gossip in ports.values()]
         for (node, (rpc, _)), seed in zip(ports.items(), region.seeds):
             node.write(advertise={"rpc": f"{region.host}:{rpc.port}", "gossip": seed})
@@ -37,7 +38,13 @@ class Links:
         self.muted.add(node)
         self.deaf.add(node)
 
+    def block_gossip(self, node):
+        """New connections to the node's gossip port wait. It still gets heartbeats and requests."""
+        self.gossip_links[node].is_open.clear()
+
     def heal(self):
+        for link in self.relays:
+            link.is_open.set()
         with self.changed:
             self.muted, self.deaf = set(), set()
             self.changed.notify_all()
@@ -77,6 +84,8 @@ class Link(relay.Relay):
     def __init__(self, links, node, port):
         self.links = links
         self.node = node
+        self.is_open = threading.Event()
+        self.is_open.set()
         super().__init__(node.host, (node.host, port))
 
     def lead(self, near):
@@ -84,6 +93,7 @@ class Link(relay.Relay):
         threading.Thread(target=self.connect, args=(near,), daemon=True).start()
 
     def connect(self, near):
+        self.is_open.wait()
         try:
             opener = self.links.opener(near)
             far = opener and socket.create_connection(self.target)

@@ -369,27 +369,52 @@ class Starved(Usage):
 
 
 class Marks(Usage):
-    def start_and_spend(self):
-        nodes = self.start(TOKENS, BUDGET + ", durability: reserved")
+    def start_and_spend(self, **options):
+        nodes = self.start(TOKENS, BUDGET + ", durability: reserved", **options)
         self.spend(nodes, [call(name, 1000) for name in customers(60)], ("tokens", "budget"))
         return nodes
 
-    def test_an_older_copy_of_a_cleanly_stopped_store_marks_the_region(self):
-        nodes = self.start_and_spend()
-        self.stop_all()
+    def put_back_an_older_store(self, nodes):
+        """The third node has stopped. Its store then misses a run, at whose end all nodes stop."""
         older = shutil.copytree(nodes[2].data, nodes[2].data + ".older")
-        self.cluster.start()
+        cluster.start_all([node for node in nodes if node.process is None])
+        self.cluster.settle()
         self.spend(nodes, [call(name, 1000) for name in customers(90)], ("tokens", "budget"))
         self.assert_exact()
         self.stop_all()
         shutil.rmtree(nodes[2].data)
         shutil.move(older, nodes[2].data)
+
+    def test_an_older_copy_of_a_cleanly_stopped_store_marks_the_region(self):
+        nodes = self.start_and_spend()
+        self.stop_all()
+        self.put_back_an_older_store(nodes)
         self.cluster.start()
         self.await_healing()
         for node in nodes:
             self.assert_class(node, "loss")
         cluster.until("the node says so", lambda: "store_outdated" in nodes[2].read_log())
         self.assertEqual([node.read_log().count("store_outdated") for node in nodes], [0, 0, 1])
+
+    def assert_marked_without_gossip(self, nodes):
+        self.put_back_an_older_store(nodes)
+        self.links.block_gossip(nodes[2])
+        self.cluster.start()
+        self.assert_as_told({key: figure for key, figure in self.figures(nodes[2]).items() if not figure.is_estimate})
+        cluster.until("the node says so", lambda: "store_outdated" in nodes[2].read_log(), HEAL_S_MAX)
+        self.links.heal()
+        for node in nodes:
+            self.assert_class(node, "loss")
+
+    def test_an_older_copy_is_marked_before_gossip_arrives(self):
+        nodes = self.start_and_spend(relayed=True)
+        self.stop_all()
+        self.assert_marked_without_gossip(nodes)
+
+    def test_an_older_copy_from_after_a_hand_over_is_marked_before_gossip_arrives(self):
+        nodes = self.start_and_spend(relayed=True)
+        nodes[2].stop()
+        self.assert_marked_without_gossip(nodes)
 
     def test_an_empty_store_after_a_hand_over_marks_nothing(self):
         node = self.start_and_spend()[2]
