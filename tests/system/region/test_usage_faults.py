@@ -4,6 +4,7 @@ The tests mostly wait, so without a test's name they run side by side, each in a
 import collections
 import concurrent.futures
 import contextlib
+import os
 import pathlib
 import re
 import shutil
@@ -11,6 +12,7 @@ import subprocess
 import sys
 import time
 import unittest
+import unittest.mock
 
 import case
 import cluster
@@ -395,6 +397,20 @@ class Marks(Usage):
             self.assert_class(node, "loss")
         cluster.until("the node says so", lambda: "store_outdated" in nodes[2].read_log())
         self.assertEqual([node.read_log().count("store_outdated") for node in nodes], [0, 0, 1])
+
+    def test_an_older_copy_is_marked_if_its_start_repeats_a_boot_generation(self):
+        """As after two starts within one second, or with a clock that is behind."""
+        nodes = self.start_and_spend()
+        self.stop_all()
+        self.put_back_an_older_store(nodes)
+        library = pathlib.Path(case.OPTIONS.build).resolve() / "tests/system/upgrade/libshift_clock.so"
+        with unittest.mock.patch.dict(os.environ, LD_PRELOAD=str(library), SHIFT_WALL_S="-120",
+                                      ASAN_OPTIONS="verify_asan_link_order=0"):
+            nodes[2].start()
+        cluster.start_all(nodes[:2])
+        self.await_healing()
+        for node in nodes:
+            self.assert_class(node, "loss")
 
     def assert_marked_without_gossip(self, nodes):
         self.put_back_an_older_store(nodes)
