@@ -376,21 +376,26 @@ class Marks(Usage):
         self.spend(nodes, [call(name, 1000) for name in customers(60)], ("tokens", "budget"))
         return nodes
 
-    def put_back_an_older_store(self, nodes):
-        """The third node has stopped. Its store then misses a run, at whose end all nodes stop."""
-        older = shutil.copytree(nodes[2].data, nodes[2].data + ".older")
+    @contextlib.contextmanager
+    def missed_run(self, node):
+        """The node has stopped. Afterwards all nodes stop, and it gets back the store that it has now."""
+        older = shutil.copytree(node.data, node.data + ".older")
+        yield
+        self.stop_all()
+        shutil.rmtree(node.data)
+        shutil.move(older, node.data)
+
+    def restart_and_spend(self, nodes):
         cluster.start_all([node for node in nodes if node.process is None])
         self.cluster.settle()
         self.spend(nodes, [call(name, 1000) for name in customers(90)], ("tokens", "budget"))
-        self.assert_exact()
-        self.stop_all()
-        shutil.rmtree(nodes[2].data)
-        shutil.move(older, nodes[2].data)
 
     def test_an_older_copy_of_a_cleanly_stopped_store_marks_the_region(self):
         nodes = self.start_and_spend()
         self.stop_all()
-        self.put_back_an_older_store(nodes)
+        with self.missed_run(nodes[2]):
+            self.restart_and_spend(nodes)
+            self.assert_exact()
         self.cluster.start()
         self.await_healing()
         for node in nodes:
@@ -398,22 +403,35 @@ class Marks(Usage):
         cluster.until("the node says so", lambda: "store_outdated" in nodes[2].read_log())
         self.assertEqual([node.read_log().count("store_outdated") for node in nodes], [0, 0, 1])
 
-    def test_an_older_copy_is_marked_if_its_start_repeats_a_boot_generation(self):
-        """As after two starts within one second, or with a clock that is behind."""
-        nodes = self.start_and_spend()
-        self.stop_all()
-        self.put_back_an_older_store(nodes)
+    @staticmethod
+    def start_behind(node):
+        """With its clock behind, the node's boot generation is the one after that in its store."""
         library = pathlib.Path(case.OPTIONS.build).resolve() / "tests/system/upgrade/libshift_clock.so"
         with unittest.mock.patch.dict(os.environ, LD_PRELOAD=str(library), SHIFT_WALL_S="-120",
                                       ASAN_OPTIONS="verify_asan_link_order=0"):
-            nodes[2].start()
+            node.start()
+
+    def assert_marked_with_a_clock_behind(self, start_missed_run):
+        nodes = self.start_and_spend()
+        self.stop_all()
+        with self.missed_run(nodes[2]):
+            start_missed_run(nodes[2])
+            self.restart_and_spend(nodes)
+        self.start_behind(nodes[2])
         cluster.start_all(nodes[:2])
         self.await_healing()
         for node in nodes:
             self.assert_class(node, "loss")
 
+    def test_an_older_copy_is_marked_if_it_repeats_the_boot_generation_that_it_missed(self):
+        self.assert_marked_with_a_clock_behind(self.start_behind)
+
+    def test_an_older_copy_is_marked_if_it_starts_with_a_lower_boot_generation(self):
+        self.assert_marked_with_a_clock_behind(cluster.Node.start)
+
     def assert_marked_without_gossip(self, nodes):
-        self.put_back_an_older_store(nodes)
+        with self.missed_run(nodes[2]):
+            self.restart_and_spend(nodes)
         self.links.block_gossip(nodes[2])
         self.cluster.start()
         self.assert_as_told({key: figure for key, figure in self.figures(nodes[2]).items() if not figure.is_estimate})
