@@ -179,7 +179,7 @@ bool hr_estimates_is_forgotten(const struct hr_estimates *estimates, uint64_t me
 void hr_estimates_close_forgotten(struct hr_estimates *estimates, uint64_t member);
 
 /* The boot generation of the member's last run that had a majority; 0 if none is known. A run that begins from an
- * outdated table does not hide those that it has missed: their entry replaces its own. */
+ * outdated table does not hide those of a lower generation that it has missed: their entry replaces its own. */
 uint32_t hr_estimates_last_boot(const struct hr_estimates *estimates, uint64_t member);
 void hr_estimates_note_boot(struct hr_estimates *estimates, uint64_t member, uint32_t boot);
 

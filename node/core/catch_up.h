@@ -6,8 +6,8 @@
  * current member differs, because silence must not take it out of service.
  *
  * Message (HR_PEER_MESSAGE_CATCH_UP), little-endian: flags 1, the sender's checksum 8, and from HR_LEVEL_LAST_BOOT the
- * receiver's hr_estimates_last_boot 4. So a node knows that its store is outdated before it serves. Within a region the
- * message takes the heartbeats' channel, which a restarted node has sooner than gossip.
+ * receiver's hr_estimates_last_boot 4, which can show it that its store is outdated. Within a region the message takes
+ * the heartbeats' channel, which a restarted node has sooner than gossip.
  *
  * Thread: the first worker's. Pure. Memory: the struct, zero-filled at first. */
 #ifndef HR_NODE_CORE_CATCH_UP_H
