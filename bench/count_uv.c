@@ -18,8 +18,8 @@
 #include <uv.h>
 
 #include "base/err.h"
+#include "cli/load/loadgen.h"
 #include "node/admin/dashboard/dashboard.h"
-#include "node/cli/load/loadgen.h"
 #include "node/core/core.h"
 #include "node/worker/worker_uv.h"
 

@@ -20,7 +20,7 @@
 #include <string.h>
 
 #include "bench/codec.h"
-#include "node/cli/load/loadgen_uv.h"
+#include "cli/load/loadgen_uv.h"
 
 #define INPUT_BYTES ((size_t)512 * 1024)
 #define REQUEST_BYTES_MAX ((size_t)64 * 1024)

@@ -10,7 +10,6 @@ add_subdirectory(door)
 add_subdirectory(worker)
 add_subdirectory(admin)
 add_subdirectory(daemon)
-add_subdirectory(cli)
 
 install(FILES "${PROJECT_SOURCE_DIR}/docs/man/headroom.1" DESTINATION "${CMAKE_INSTALL_MANDIR}/man1")
 install(FILES "${PROJECT_SOURCE_DIR}/docs/man/headroomd.8" DESTINATION "${CMAKE_INSTALL_MANDIR}/man8")

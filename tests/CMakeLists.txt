@@ -38,6 +38,7 @@ add_subdirectory(unit/storage)
 add_subdirectory(unit/gossip)
 headroom_tests(unit/region USES route_sim region_sim limiter_fixture)
 headroom_tests(unit/node USES core_cluster hr_command limiter_fixture temp_dir)
+headroom_tests(unit/cli USES hr_command temp_dir)
 headroom_tests(unit/chaos HEAVY USES hr_chaos) # the simulator is slow to compile with sanitizers
 headroom_label(chaos unit/chaos/live/proxy_uv) # it holds real delays, so it must not run at idle priority
 headroom_tests(unit/bench USES bench_codec)

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "cli/replay/replay.h"
 #include "limiter/policy/placement.h"
-#include "node/cli/replay/replay.h"
 
 /* One limiter holds the counters of all regions. This attribute of each request keeps the regional ones apart. */
 #define REGION_ATTRIBUTE HR_SPAN("chaos.region")

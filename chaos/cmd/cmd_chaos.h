@@ -7,7 +7,7 @@
 #include <stddef.h>
 
 #include "chaos/live/scenario.h"
-#include "node/cli/replay/input.h"
+#include "cli/replay/input.h"
 #include "node/text/options.h"
 
 /* The options that `sim` and `run` share; zero where they are not given. */

@@ -7,7 +7,7 @@
 #include "chaos/cmd/cmd_chaos.h"
 #include "chaos/live/packets.h"
 #include "chaos/live/proxy_uv.h"
-#include "node/cli/local/local_links.h"
+#include "cli/local/local_links.h"
 
 #define LOOK_MS 50            /* for a new file */
 #define CONNECTIONS_MAX 10000 /* of one relay */

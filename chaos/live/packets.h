@@ -9,7 +9,7 @@
 #ifndef HR_CHAOS_LIVE_PACKETS_H
 #define HR_CHAOS_LIVE_PACKETS_H
 
-#include "node/cli/local/local_links.h"
+#include "cli/local/local_links.h"
 
 struct hr_packets;
 

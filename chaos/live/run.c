@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/cli/client/client.h"
-#include "node/cli/local/local_files.h"
-#include "node/cli/local/local_links.h"
+#include "cli/client/client.h"
+#include "cli/local/local_files.h"
+#include "cli/local/local_links.h"
 #include "node/text/cmd.h"
 #include "rpc/api/response.h"
 #include "rpc/msgpack/pairs.h"

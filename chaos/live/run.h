@@ -24,8 +24,8 @@
 #include "chaos/live/syncs.h"
 #include "chaos/report/comparison.h"
 #include "chaos/world/starve.h"
-#include "node/cli/local/local_links.h"
-#include "node/cli/local/local_run.h"
+#include "cli/local/local_links.h"
+#include "cli/local/local_run.h"
 #include "node/net/clock.h"
 #include "rpc/api/params.h"
 

@@ -4,7 +4,7 @@
 
 #include "chaos/check/customers.h"
 #include "chaos/live/run.h"
-#include "node/cli/replay/replay.h"
+#include "cli/replay/replay.h"
 
 static uint64_t next_customer(void *user, uint32_t node, hr_ns due)
 {

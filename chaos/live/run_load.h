@@ -16,7 +16,7 @@
 #include "base/units.h"
 #include "chaos/check/central.h"
 #include "chaos/load/traffic.h"
-#include "node/cli/local/local_plan.h"
+#include "cli/local/local_plan.h"
 #include "node/text/problem.h"
 
 #define HR_RUN_SLOT_NS (100 * HR_NS_PER_MS)

@@ -3,7 +3,7 @@
 #include <uv.h>
 
 #include "chaos/live/run_load.h"
-#include "node/cli/load/loadgen_uv.h"
+#include "cli/load/loadgen_uv.h"
 #include "rpc/api/response.h"
 
 #define IN_FLIGHT_MAX 8192 /* at one node: what is due beyond that gets no answer */

@@ -7,7 +7,7 @@
 #include "chaos/check/customers.h"
 #include "chaos/sim/notation.h"
 #include "chaos/sim/schedule.h"
-#include "node/cli/local/local_links.h"
+#include "cli/local/local_links.h"
 #include "node/config/doc/doc_yaml.h"
 
 #define MILLION 1000000

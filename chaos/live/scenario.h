@@ -20,9 +20,9 @@
 #include "base/span.h"
 #include "base/units.h"
 #include "chaos/sim/notation.h"
+#include "cli/local/local_plan.h"
 #include "limiter/policy/amount_text.h"
 #include "limiter/policy/limit.h"
-#include "node/cli/local/local_plan.h"
 #include "node/config/doc/doc_yaml.h"
 #include "node/text/problem.h"
 

@@ -14,7 +14,7 @@
 
 #include "base/err.h"
 #include "base/units.h"
-#include "node/cli/local/local_run.h"
+#include "cli/local/local_run.h"
 
 /* Calls that wait at a time: a node has one thread that syncs. More go on at once. */
 #define HR_SYNCS_HELD_MAX (2 * HR_LOCAL_NODES_MAX)

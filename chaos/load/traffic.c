@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "node/cli/load/load_file.h"
+#include "cli/load/load_file.h"
 
 #define INDEX_SLOTS (1U << 18)
 _Static_assert(INDEX_SLOTS >= 2 * HR_TRAFFIC_CHECKS_MAX, "the hash table stays half empty");

@@ -13,7 +13,7 @@
 #include "base/units.h"
 #include "chaos/world/place.h"
 #include "chaos/world/queue.h"
-#include "node/cli/replay/input.h"
+#include "cli/replay/input.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/text/problem.h"
 

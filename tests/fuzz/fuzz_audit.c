@@ -2,9 +2,9 @@
  * message, and as the value of an attribute, which must then be found in the entry that is written for it. */
 #include <stdlib.h>
 
+#include "cli/audit/audit.h"
 #include "node/audit/entry.h"
 #include "node/audit/query.h"
-#include "node/cli/audit/audit.h"
 #include "node/daemon/daemon.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);

@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "node/cli/replay/replay.h"
+#include "cli/replay/replay.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

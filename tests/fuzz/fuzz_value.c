@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/cli/client/top.h"
+#include "cli/client/top.h"
 #include "node/text/value_text.h"
 #include "rpc/msgpack/unpack.h"
 

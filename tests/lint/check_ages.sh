@@ -10,7 +10,7 @@ allowed='limiter/persist/age.h|limiter/persist/planted.c|region/global/strict/ke
 allowed="$allowed|node/shard/shard_store.c|region/transfer/handover_message.c|node/core/backup/import.c"
 
 if grep -rnE --include='*.[ch]' 'hr_age_measured *\(|is_measured|\(struct hr_age\)' \
-    base gossip limiter node region rpc storage |
+    base cli gossip limiter node region rpc storage |
     grep -vE "^($allowed):"; then
     echo "these lines make an age; pass on the one that came with the record"
     exit 1

@@ -8,7 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-PRODUCT = ("base", "limiter", "rpc", "storage", "gossip", "region", "node", "clients")
+PRODUCT = ("base", "limiter", "rpc", "storage", "gossip", "region", "node", "cli", "clients")
 
 
 def product_objects(build):

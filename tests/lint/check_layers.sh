@@ -10,8 +10,8 @@ cd "${1:?usage: check_layers.sh ROOT}"
 
 # Lowest first. The order is that of docs/internals/architecture.md.
 layers="clients/c base limiter rpc storage gossip region node/metrics
-    node/shard node/core node/text node/config node/audit node/net node/door node/worker node/admin node/daemon node/cli
-    chaos bench tests"
+    node/shard node/core node/text node/config node/audit node/net node/door node/worker node/admin node/daemon
+    cli chaos bench tests"
 
 # A header's prefix, and what the name of a file that includes it must end in. cmocka is for tests/unit only.
 libraries="

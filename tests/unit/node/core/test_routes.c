@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <sys/mman.h>
 
-#include "node/cli/replay/replay.h"
+#include "cli/replay/replay.h"
 #include "tests/unit/node/core/route_cluster.h"
 
 /* A new limit field or algorithm belongs in here. */

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "node/cli/client/top.h"
+#include "cli/client/top.h"
 #include "node/text/value_text.h"
 
 typedef enum hr_err (*print_function)(FILE *out, struct hr_span value);

@@ -1,0 +1,76 @@
+#include <stdio.h>
+
+#include "cli/client/client.h"
+#include "cli/commands.h"
+#include "node/text/value_text.h"
+#include "rpc/api/response.h"
+#include "rpc/msgpack/pairs.h"
+#include "rpc/msgpack/reader.h"
+
+static const struct hr_help help = {
+    .before = "usage: headroom status [OPTION...]\n"
+              "\n"
+              "Says whether a node is healthy and, if not, what to do. Then prints its state: decisions,\n"
+              "limits, memory, store and cluster. docs/reference/cli-and-status.md explains each key.\n",
+    .after = "Exit status: 0 it answered, healthy or not, 2 wrong usage, 3 the node did not answer.\n",
+};
+
+static enum hr_err print_text(const char *before, struct hr_span map, const char *key, const char *after)
+{
+    struct hr_span text;
+    enum hr_err err = hr_unpack_word(map, hr_span_of(key), &text);
+    if (err == HR_OK) {
+        (void)fputs(before, stdout);
+        hr_text_print(stdout, text);
+        (void)fputs(after, stdout);
+    }
+    return err;
+}
+
+/* Prints nothing for a node of a release that does not judge its health. */
+static enum hr_err print_health(struct hr_span result)
+{
+    struct hr_items problems;
+    if (hr_items_begin(hr_pairs_find(result, HR_SPAN("problems")), &problems) != HR_OK) {
+        return HR_OK;
+    }
+    enum hr_err err = print_text("", result, "node", problems.left == 0 ? " is healthy.\n" : " needs attention:\n");
+    for (struct hr_span problem; err == HR_OK && hr_items_next(&problems, &problem);) {
+        err = print_text("  - ", problem, "what", "\n");
+        err = err == HR_OK ? print_text("    ", problem, "advice", "\n") : err;
+        if (err == HR_OK && hr_pairs_find(problem, HR_SPAN("runbook")).bytes > 0) { /* older nodes name none */
+            err = print_text("    Runbook for ", problem, "kind", ": ");
+            err = err == HR_OK ? print_text("", problem, "runbook", "\n") : err;
+        }
+    }
+    (void)fputc('\n', stdout);
+    return err;
+}
+
+static enum hr_err print(const struct hr_ask *ask, struct hr_span result)
+{
+    if (!ask->json) {
+        enum hr_err err = print_health(result);
+        return err == HR_OK ? hr_value_print_except(stdout, result, "problems") : err;
+    }
+    enum hr_err err = hr_value_print_json(stdout, result);
+    (void)fputc('\n', stdout);
+    return err;
+}
+
+int hr_cmd_status(int argc, char **argv)
+{
+    struct hr_ask ask;
+    struct hr_client client;
+    struct hr_span result;
+    const struct hr_operands operands = hr_ask_parse(argc, argv, &help, NULL, &ask);
+    if (operands.count > 0) {
+        return hr_cmd_usage("status takes no argument, not %s", operands.at[0]);
+    }
+    int status = hr_ask_once(&ask, &client, HR_METHOD_STATUS, NULL, &result);
+    if (status == HR_EXIT_DONE) {
+        status = print(&ask, result) == HR_OK ? HR_EXIT_DONE : hr_ask_garbage(&client);
+        hr_client_close(&client);
+    }
+    return status;
+}

@@ -1,0 +1,39 @@
+/* `headroom init`: writes the certificates and files of a planned cluster (init_plan.h). For cmd_init.c.
+ *
+ * Thread: the main one, unless a section differs. */
+#ifndef HR_CLI_INIT_INIT_H
+#define HR_CLI_INIT_INIT_H
+
+#include <stdint.h>
+
+#include "cli/init/init_plan.h"
+#include "node/text/file_bytes.h"
+
+/* --- certificate_openssl.c ---
+ * Certificates for `headroom init`: a CA, and one certificate for each node, with ECDSA P-256 keys. They have the
+ * extensions that RFC 5280 asks for, because strict verifiers such as Python 3.13 refuse a chain without them.
+ * Thread: any. Memory: heap; the caller frees both texts of a result, also after a failure. */
+
+#define HR_CERTIFICATE_YEARS 10
+
+/* Both as PEM. */
+struct hr_certificate {
+    struct hr_file_bytes certificate, key;
+};
+
+/* These return false with ret_problem->what set. */
+HR_MUST bool hr_certificate_new_ca(const char *cluster, struct hr_certificate *ret_ca, struct hr_problem *ret_problem);
+
+/* A certificate for servers and clients. `hosts` are valid names or IP addresses, and end with NULL; the first is the
+ * node's own. `sibling` is another node's certificate, or empty: the new one gets all its names but the first. */
+HR_MUST bool hr_certificate_new_node(const struct hr_certificate *ca, const char *node, const char *const *hosts,
+                                     struct hr_file_bytes sibling, struct hr_certificate *ret_node,
+                                     struct hr_problem *ret_problem);
+
+/* --- init_files.c ---
+ * Init files: writes the folders of a plan's new nodes and regions, and for a new cluster its CA, secret and tokens. */
+
+/* Returns an exit status. It replaces no file, and after an error it removes all that it made. */
+HR_MUST int hr_init_files_write(const struct hr_init_plan *plan);
+
+#endif

@@ -1,0 +1,369 @@
+#include "cli/init/init_plan.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <dirent.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/minmax.h"
+#include "limiter/policy/limit.h"
+#include "node/text/value_text.h"
+
+#define FIRST_PORT_DEFAULT "7400"
+
+bool hr_init_host_parse(struct hr_span text, struct hr_address *ret_address)
+{
+    char full[HR_ADDRESS_TEXT_BYTES + sizeof("[]:" FIRST_PORT_DEFAULT)];
+    struct in6_addr six;
+    bool is_bare_six = memchr(text.at, ':', text.bytes) != NULL && text.at[0] != '[';
+    if (text.bytes >= HR_ADDRESS_TEXT_BYTES) {
+        return false;
+    }
+    (void)snprintf(full, sizeof(full), is_bare_six ? "[%.*s]:" FIRST_PORT_DEFAULT : "%.*s:" FIRST_PORT_DEFAULT,
+                   (int)text.bytes, text.at);
+    if (hr_address_parse(text, ret_address) != HR_OK && hr_address_parse(hr_span_of(full), ret_address) != HR_OK) {
+        return false;
+    }
+    /* One spelling for each host lets them be compared, and a name in a certificate has no final dot. */
+    char *host = ret_address->host;
+    if (inet_pton(AF_INET6, host, &six) == 1) {
+        (void)inet_ntop(AF_INET6, &six, host, sizeof(ret_address->host));
+    } else if (host[strlen(host) - 1] == '.') {
+        host[strlen(host) - 1] = '\0';
+    }
+    for (char *at = host; *at != '\0'; at++) {
+        *at = (char)tolower((unsigned char)*at);
+    }
+    bool is_range =
+        host[strspn(host, "0123456789.-")] == '\0' && strchr(host, '.') != NULL && strchr(host, '-') != NULL;
+    return !is_range && ret_address->port > 0 && ret_address->port <= UINT16_MAX - HR_INIT_REDIS;
+}
+
+/* plan->region_count if there is no such region. */
+static uint32_t find_region(const struct hr_init_plan *plan, struct hr_span name)
+{
+    uint32_t i = 0;
+    while (i < plan->region_count && !hr_span_equal(hr_span_of(plan->regions[i].name), name)) {
+        i++;
+    }
+    return i;
+}
+
+uint32_t hr_init_plan_count(const struct hr_init_plan *plan, const struct hr_region_config *region, uint32_t node_count)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < node_count; i++) {
+        count += &plan->regions[plan->nodes[i].region] == region;
+    }
+    return count;
+}
+
+/* The nodes that exist */
+
+static bool has_regions_of(const struct hr_init_plan *plan, const struct hr_node_config *config)
+{
+    bool is_same = config->region_count == plan->region_count;
+    for (uint32_t i = 0; i < config->region_count && is_same; i++) {
+        uint32_t k = find_region(plan, hr_span_of(config->regions[i].name));
+        is_same = k < plan->region_count && plan->regions[k].weight == config->regions[i].weight;
+    }
+    return is_same;
+}
+
+/* New nodes get the options that the first was written with, unless others are given. */
+static void take_options(struct hr_init_plan *plan, const struct hr_node_config *first, const char *path)
+{
+    size_t folder_bytes = (size_t)(strrchr(path, '/') + 1 - path); /* the loader puts it before a relative path */
+    (void)snprintf(plan->old_data, sizeof(plan->old_data), "%s",
+                   first->data + (strncmp(first->data, path, folder_bytes) == 0 ? folder_bytes : 0));
+    plan->data = plan->data != NULL ? plan->data : plan->old_data;
+    plan->layout = plan->has_layout ? plan->layout : first->layout;
+    if (plan->listen.host[0] == '\0' && strcmp(first->listen.rpc.host, "::") == 0 &&
+        strchr(first->advertise.rpc.host, ':') == NULL) {
+        plan->listen = first->listen.rpc;
+    }
+}
+
+static int load_node(struct hr_init_plan *plan, const char *folder_name)
+{
+    static struct hr_node_config config;
+    struct hr_problem problem;
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/nodes/%s/node.yaml", plan->folder, folder_name);
+    if (!hr_node_config_load(path, &config, &problem)) {
+        return hr_cmd_fail(&problem);
+    }
+    if (plan->node_count == 0) {
+        memcpy(plan->cluster, config.cluster, sizeof(plan->cluster));
+        memcpy(plan->regions, config.regions, sizeof(plan->regions));
+        plan->region_count = plan->old_region_count = config.region_count;
+        take_options(plan, &config, path);
+    } else if (!has_regions_of(plan, &config)) {
+        hr_problem_what(&problem, "%s and %s differ in \"regions\"; give all node files the line that the cluster runs",
+                        plan->nodes[0].name, config.name);
+        hr_problem_where(&problem, "%s", path);
+        return hr_cmd_fail(&problem);
+    }
+    struct hr_init_node *node = &plan->nodes[plan->node_count];
+    *node = (struct hr_init_node){.region = find_region(plan, hr_span_of(config.region)),
+                                  .layout = config.layout,
+                                  .rpc = config.advertise.rpc,
+                                  .gossip = config.advertise.gossip};
+    memcpy(node->name, config.name, sizeof(node->name));
+    plan->old_node_count = ++plan->node_count;
+    return HR_EXIT_DONE;
+}
+
+/* A file, such as an archive of a node's folder, is no node. */
+static int may_be_node(const struct dirent *entry)
+{
+    return entry->d_name[0] != '.' && entry->d_type != DT_REG;
+}
+
+int hr_init_plan_load(struct hr_init_plan *plan)
+{
+    char path[PATH_MAX];
+    struct dirent **entries = NULL;
+    (void)snprintf(path, sizeof(path), "%s/nodes", plan->folder);
+    int count = scandir(path, &entries, may_be_node, versionsort), status = HR_EXIT_DONE;
+    if (count < 0) {
+        return hr_cmd_fail_errno("--add needs the folder that init wrote", path);
+    }
+    for (int i = 0; i < count; i++) {
+        if (status == HR_EXIT_DONE && i < HR_INIT_NODES_MAX) {
+            status = load_node(plan, entries[i]->d_name);
+        }
+        free(entries[i]);
+    }
+    free(entries);
+    return count > 0 ? status : hr_cmd_usage("--add needs a node's folder in %s to copy the secret from", path);
+}
+
+/* New nodes */
+
+static int add_region(struct hr_init_plan *plan, struct hr_span name, uint32_t *ret_region)
+{
+    *ret_region = find_region(plan, name);
+    if (*ret_region < plan->region_count) {
+        return HR_EXIT_DONE;
+    }
+    if (!hr_node_name_is_valid(name) || name.bytes > HR_CONFIG_NAME_BYTES_MAX - 4) {
+        return hr_cmd_usage("a region's name must be 1 to %d of a-z, 0-9 and -, not \"%.*s\"",
+                            HR_CONFIG_NAME_BYTES_MAX - 4, (int)name.bytes, name.at);
+    }
+    if (plan->region_count == HR_REGIONS_MAX) {
+        return hr_cmd_usage("a cluster has at most %d regions", HR_REGIONS_MAX);
+    }
+    struct hr_region_config *region = &plan->regions[plan->region_count++];
+    (void)snprintf(region->name, sizeof(region->name), "%.*s", (int)name.bytes, name.at);
+    region->weight = plan->old_node_count == 0; /* a region joins a running cluster with weight 0 */
+    return HR_EXIT_DONE;
+}
+
+/* A gap in the numbers is not filled, because that node may still run. */
+static unsigned next_number(const struct hr_init_plan *plan, const char *region)
+{
+    uint64_t highest = 0, number = 0;
+    size_t bytes = strlen(region);
+    for (uint32_t i = 0; i < plan->node_count; i++) {
+        const char *name = plan->nodes[i].name;
+        if (strncmp(name, region, bytes) == 0 && name[bytes] == '-' &&
+            hr_option_number(name + bytes + 1, 1, 998, &number)) {
+            highest = hr_max(highest, number);
+        }
+    }
+    return (unsigned)highest + 1;
+}
+
+static const char *without_localhost(const char *host)
+{
+    return strcmp(host, "localhost") == 0 ? "127.0.0.1" : host;
+}
+
+static int check_against(const struct hr_init_plan *plan, const struct hr_init_node *node,
+                         const struct hr_init_node *other)
+{
+    const char *host = node->rpc.host;
+    if (strcmp(node->name, other->name) == 0) {
+        return hr_cmd_usage("there is a node %s already; to replace it, move its folder out of %s/nodes first",
+                            node->name, plan->folder);
+    }
+    bool is_same_host = strcasecmp(without_localhost(host), without_localhost(other->rpc.host)) == 0;
+    if (!is_same_host && other >= plan->nodes + plan->old_node_count && plan->listen.host[0] != '\0' &&
+        !hr_address_is_wildcard(&plan->listen)) {
+        return hr_cmd_usage("%s and %s cannot both listen on %s", other->rpc.host, host, plan->listen.host);
+    }
+    if (is_same_host && abs(node->rpc.port - other->rpc.port) <= HR_INIT_API) {
+        return hr_cmd_usage(
+            "%s has the node %s already; a second one there needs HOST:PORT, with four ports of its own", host,
+            other->name);
+    }
+    if (hr_address_is_loopback(&node->rpc) != hr_address_is_loopback(&other->rpc)) {
+        return hr_cmd_usage("%s and %s cannot reach each other: only one is a loopback address", other->rpc.host, host);
+    }
+    return HR_EXIT_DONE;
+}
+
+static int add_node(struct hr_init_plan *plan, uint32_t region, struct hr_span host, const char *name)
+{
+    struct hr_init_node node = {.region = region};
+    const char *region_name = plan->regions[region].name;
+    if (!hr_init_host_parse(host, &node.rpc) || hr_address_is_wildcard(&node.rpc)) {
+        return hr_cmd_usage("a host must be the name or IP address that others reach it by, with or without :PORT, "
+                            "not \"%.*s\"",
+                            (int)host.bytes, host.at);
+    }
+    if (plan->node_count == HR_INIT_NODES_MAX) {
+        return hr_cmd_usage("init writes clusters of at most %d nodes", HR_INIT_NODES_MAX);
+    }
+    node.layout = plan->layout;
+    for (uint32_t i = 0; i < plan->old_node_count; i++) {
+        node.layout = plan->nodes[i].region == region ? plan->nodes[i].layout : node.layout;
+    }
+    if (plan->has_layout && node.layout != plan->layout) {
+        return hr_cmd_usage("%s has the layout %s, and so must its new nodes", region_name,
+                            hr_layout_name(node.layout));
+    }
+    node.gossip = node.rpc;
+    node.gossip.port += HR_INIT_GOSSIP;
+    if (name != NULL) {
+        (void)snprintf(node.name, sizeof(node.name), "%s", name);
+    } else {
+        (void)snprintf(node.name, sizeof(node.name), "%.60s-%u", region_name, next_number(plan, region_name) % 1000);
+    }
+    int status = HR_EXIT_DONE;
+    for (uint32_t i = 0; i < plan->node_count && status == HR_EXIT_DONE; i++) {
+        status = check_against(plan, &node, &plan->nodes[i]);
+    }
+    plan->nodes[plan->node_count++] = node;
+    return status;
+}
+
+/* An operand without REGION= continues the one before it, as when a space follows a comma. */
+static int add_operand(struct hr_init_plan *plan, const char *text, const char *name, uint32_t *region)
+{
+    const char *equals = strchr(text, '=');
+    int status = HR_EXIT_DONE;
+    if (equals != NULL) {
+        status = add_region(plan, (struct hr_span){text, (size_t)(equals - text)}, region);
+        text = equals + 1;
+    }
+    if (*region == UINT32_MAX || text[strspn(text, ", \t\r\n")] == '\0') {
+        return status != HR_EXIT_DONE ? status : hr_cmd_usage("expected REGION=HOST,..., such as eu=10.0.1.1,10.0.1.2");
+    }
+    while (status == HR_EXIT_DONE && *(text += strspn(text, ", \t\r\n")) != '\0') {
+        const struct hr_span host = {text, strcspn(text, ", \t\r\n")};
+        status = add_node(plan, *region, host, name);
+        text += host.bytes;
+        if (status == HR_EXIT_DONE && name != NULL && text[strspn(text, ", \t\r\n")] != '\0') {
+            return hr_cmd_usage("--as names one node, so it takes one host");
+        }
+    }
+    return status;
+}
+
+int hr_init_plan_add(struct hr_init_plan *plan, struct hr_operands operands, const char *name)
+{
+    uint32_t region = UINT32_MAX;
+    int status =
+        name != NULL && operands.count > 1 ? hr_cmd_usage("--as names one node, so it takes one host") : HR_EXIT_DONE;
+    for (uint32_t i = 0; i < operands.count && status == HR_EXIT_DONE; i++) {
+        status = add_operand(plan, operands.at[i], name, &region);
+    }
+    return status;
+}
+
+/* Node files */
+
+static void print_address(FILE *out, const char *before, struct hr_address address, const char *after)
+{
+    char text[HR_ADDRESS_TEXT_BYTES];
+    (void)hr_address_text(&address, text);
+    (void)fprintf(out, "%s%s\"%s\n", before, text, after);
+}
+
+/* A node listens on all addresses, because its host may be a name or a NAT address that it cannot bind. */
+static struct hr_address listen_address(const struct hr_init_plan *plan, const struct hr_init_node *node,
+                                        enum hr_init_port port)
+{
+    struct hr_address address = plan->listen;
+    const char *host = node->rpc.host;
+    if (address.host[0] == '\0') {
+        if (hr_address_is_loopback(&node->rpc)) {
+            host = without_localhost(host);
+        } else {
+            host = strchr(host, ':') != NULL ? "::" : "0.0.0.0";
+        }
+        (void)snprintf(address.host, sizeof(address.host), "%s", host);
+    }
+    address.port = (uint16_t)(node->rpc.port + port);
+    return address;
+}
+
+static void print_listeners(const struct hr_init_plan *plan, const struct hr_init_node *node, FILE *out)
+{
+    static const char *const lines[][2] = {
+        [HR_INIT_RPC] = {"  rpc: \"", "  # client libraries, commands, and the region's nodes"},
+        [HR_INIT_GOSSIP] = {"  gossip: \"tcp://", "  # the nodes of all regions"},
+        [HR_INIT_HTTP] = {"  http: \"", "  # probes, metrics and the dashboard"},
+        [HR_INIT_API] = {"  api: \"", "  # the HTTP API and forward auth"},
+        [HR_INIT_GRPC] = {"  # grpc: \"", "  # Envoy; turn on tls.grpc with it"},
+        [HR_INIT_REDIS] = {"  # redis: \"", "  # Redis clients; turn on tls.redis with it"},
+    };
+    (void)fputs("\nlisten:\n", out);
+    for (enum hr_init_port port = HR_INIT_RPC; port <= HR_INIT_REDIS; port++) {
+        print_address(out, lines[port][0], listen_address(plan, node, port), lines[port][1]);
+    }
+    print_address(out, "\nadvertise:\n  rpc: \"", node->rpc, "");
+    print_address(out, "  gossip: \"tcp://", node->gossip, "");
+    (void)fputs("\nauth: {tokens_file: tokens}\ntls:\n", out);
+    for (enum hr_door door = 0; door < HR_DOOR_COUNT; door++) {
+        (void)fprintf(out, "  %s%s: {certificate: node.pem, key: node.key}\n", door > HR_DOOR_API ? "# " : "",
+                      hr_door_name(door));
+    }
+}
+
+/* A majority, so that a region cannot be founded twice. Nodes that are added to a region never found it alone. */
+static uint32_t founder_count(const struct hr_init_plan *plan, const struct hr_region_config *region)
+{
+    uint32_t all = hr_init_plan_count(plan, region, plan->node_count);
+    uint32_t old = hr_init_plan_count(plan, region, plan->old_node_count);
+    return hr_max(all / 2, old > 0 ? all - old : 0U) + 1;
+}
+
+void hr_init_plan_print_regions(const struct hr_init_plan *plan, FILE *out)
+{
+    for (uint32_t i = 0; i < plan->region_count; i++) {
+        (void)fprintf(out, "%s%s: {weight: %u}", i == 0 ? "regions: {" : ", ", plan->regions[i].name,
+                      plan->regions[i].weight);
+    }
+    (void)fputs("}\n", out);
+}
+
+void hr_init_plan_print_node(const struct hr_init_plan *plan, const struct hr_init_node *node, FILE *out)
+{
+    const struct hr_region_config *region = &plan->regions[node->region];
+    (void)fprintf(out,
+                  "# The node file of %s; docs/reference/node-file.md has all keys. Paths start at this folder.\n"
+                  "node:\n  name: %s\n  region: %s\n  data: ",
+                  node->name, node->name, region->name);
+    hr_text_print_json(out, hr_span_of(plan->data));
+    (void)fputs("\n\nlimits: limits.yaml\n", out);
+    print_listeners(plan, node, out);
+    (void)fprintf(out,
+                  "\ncluster:\n  name: %s\n  secret_file: secret\n"
+                  "  tls: {ca: ca.pem, certificate: node.pem, key: node.key}\n"
+                  "  bootstrap_expect: %u  # so many nodes must meet to found the region\n",
+                  plan->cluster, founder_count(plan, region));
+    if (node->layout != HR_LAYOUT_SPREAD) {
+        (void)fprintf(out, "  layout: %s  # the same on all nodes of the region\n", hr_layout_name(node->layout));
+    }
+    (void)fputs("  join:\n", out);
+    for (uint32_t i = 0; i < plan->node_count; i++) {
+        print_address(out, "    - \"tcp://", plan->nodes[i].gossip, "");
+    }
+    (void)fputs("\n# Weights divide global limits among the regions. This line is the same on all nodes.\n", out);
+    hr_init_plan_print_regions(plan, out);
+}

@@ -1,0 +1,185 @@
+#include "cli/usage/usage_text.h"
+
+#include <inttypes.h>
+
+#include "base/minmax.h"
+#include "cli/usage/key_file.h"
+#include "node/text/time_text.h"
+#include "node/text/value_text.h"
+#include "rpc/msgpack/pairs.h"
+#include "rpc/msgpack/reader.h"
+
+enum { USED, LIMIT, PREVIOUS, RESET, NUMBERS };
+
+struct row {
+    struct hr_span name;
+    int64_t numbers[NUMBERS];        /* -1: there is none */
+    enum hr_accuracy used, previous; /* both the same if only one figure is judged */
+    const char *fault;               /* why it lacks the figure that is judged; NULL: it has it */
+};
+
+/* A node of an earlier release names no class, and one of a later release may have others. */
+static enum hr_accuracy accuracy_of(bool is_estimate, struct hr_span name)
+{
+    enum hr_accuracy accuracy = HR_ACCURACY_EXACT;
+    while (is_estimate && accuracy < HR_ACCURACY_LOSS && !hr_span_equal(name, hr_span_of(hr_accuracy_name(accuracy)))) {
+        accuracy++;
+    }
+    return accuracy;
+}
+
+/* An empty map gives a row without figures. */
+static struct row read_row(const struct hr_usage_report *report, struct hr_span map)
+{
+    struct row row = {.name = HR_SPAN(""), .numbers = {-1, -1, -1, -1}};
+    struct hr_span used = HR_SPAN(""), previous = HR_SPAN("");
+    bool is_estimate = false;
+    const struct hr_map_field fields[] = {
+        {"name", .text = &row.name, .is_required = true},
+        {"used", .number = &row.numbers[USED]},
+        {"limit", .number = &row.numbers[LIMIT]},
+        {"previous", .number = &row.numbers[PREVIOUS]},
+        {"reset_after_ms", .number = &row.numbers[RESET]},
+        {"estimate", .flag = &is_estimate},
+        {"accuracy", .text = &used},
+        {"previous_accuracy", .text = &previous},
+        {0},
+    };
+    if (hr_map_read(map, fields) != HR_OK) {
+        row.fault = "cannot decode the node's answer";
+    } else if (row.numbers[USED] < 0) {
+        row.fault = "unknown: no region knows the total of a strict cap";
+    } else if (report->is_previous && row.numbers[PREVIOUS] < 0) {
+        row.fault = "unknown: the limit has no keep_previous or did not keep the last period";
+    }
+    row.used = accuracy_of(is_estimate, used);
+    row.previous = row.numbers[PREVIOUS] >= 0 ? accuracy_of(is_estimate, previous) : row.used;
+    row.used = report->is_previous ? row.previous : row.used;
+    return row;
+}
+
+static enum hr_accuracy row_accuracy(const struct row *row)
+{
+    return hr_max(row->used, row->previous);
+}
+
+static const char *note_of(const struct row *row)
+{
+    static const char *const notes[] = {
+        [HR_ACCURACY_EXACT] = "",
+        [HR_ACCURACY_BRIEF] = "brief: off by at most what was sent during incidents plus units preallocated or lent",
+        [HR_ACCURACY_PENDING] = "pending: a node or region is away or late; ask again",
+        [HR_ACCURACY_LOSS] = "loss: may be off by any amount",
+    };
+    return row->fault != NULL ? row->fault : notes[row_accuracy(row)];
+}
+
+/* Without the column of accuracy, the note is the word that scripts of earlier releases look for. */
+static void print_csv(const struct hr_usage_report *report, const struct hr_usage_label *label, const struct row *row)
+{
+    for (uint32_t i = 0; i <= label->count; i++) {
+        hr_key_print_csv(stdout, i < label->count ? label->at[i].value : row->name);
+        (void)fputc(',', stdout);
+    }
+    for (int i = report->is_previous ? LIMIT : USED; i <= (report->is_previous ? PREVIOUS : RESET); i++) {
+        (void)(row->numbers[i] < 0 ? fputc(',', stdout) : printf("%" PRId64 ",", row->numbers[i]));
+    }
+    const bool is_estimate = row->fault == NULL && row_accuracy(row) != HR_ACCURACY_EXACT;
+    hr_key_print_csv(stdout, hr_span_of(is_estimate && !report->shows_accuracy ? "estimate" : note_of(row)));
+    if (report->shows_accuracy) {
+        (void)printf(",%s", row->fault == NULL ? hr_accuracy_name(row_accuracy(row)) : "");
+    }
+    (void)fputc('\n', stdout);
+}
+
+static void print_text(const struct hr_usage_report *report, const struct hr_usage_label *label, const struct row *row)
+{
+    char wait[HR_WAIT_TEXT_BYTES];
+    for (uint32_t i = 0; i <= label->count; i++) {
+        hr_text_print(stdout, i < label->count ? label->at[i].value : row->name);
+        (void)fputs("  ", stdout);
+    }
+    if (row->fault != NULL) {
+        (void)puts(row->fault);
+        return;
+    }
+    if (!report->is_previous) {
+        hr_wait_text(row->numbers[RESET], wait);
+        (void)printf("%" PRId64 " of %" PRId64 ", ", row->numbers[USED], row->numbers[LIMIT]);
+        (void)(row->numbers[RESET] == HR_NEVER_MS ? printf("never resets") : printf("resets in %s", wait));
+    }
+    if (row->numbers[PREVIOUS] >= 0) {
+        (void)printf("%sprevious %" PRId64, report->is_previous ? "" : ", ", row->numbers[PREVIOUS]);
+    }
+    if (row_accuracy(row) != HR_ACCURACY_EXACT) {
+        (void)printf(" (estimate, %s)", note_of(row));
+    } else if (report->shows_accuracy) {
+        (void)fputs(" (exact)", stdout);
+    }
+    if (row->used != row->previous) {
+        (void)printf("; this period: %s, previous: %s", hr_accuracy_name(row->used), hr_accuracy_name(row->previous));
+    }
+    (void)fputc('\n', stdout);
+}
+
+/* Leaves the object open. */
+static void print_json(const struct hr_usage_label *label, struct hr_span limits, const char *error)
+{
+    (void)fputs("{\"attributes\":{", stdout);
+    for (uint32_t i = 0; i < label->count; i++) {
+        (void)printf("%s\"%.*s\":", i > 0 ? "," : "", (int)label->at[i].name.bytes, label->at[i].name.at);
+        hr_text_print_json(stdout, label->at[i].value);
+    }
+    (void)fputs(error != NULL ? "},\"error\":" : "},\"limits\":", stdout);
+    if (error != NULL) {
+        hr_text_print_json(stdout, hr_span_of(error));
+    } else if (hr_value_print_json(stdout, limits) != HR_OK) {
+        (void)fputs("null", stdout);
+    }
+}
+
+void hr_usage_print_header(const struct hr_usage_report *report, const struct hr_usage_label *label)
+{
+    if (report->format != HR_USAGE_CSV) {
+        return;
+    }
+    for (uint32_t i = 0; i < label->count; i++) {
+        hr_key_print_csv(stdout, label->at[i].name);
+        (void)fputc(',', stdout);
+    }
+    (void)printf("name,%s,note%s\n", report->is_previous ? "limit,previous" : "used,limit,previous,reset_after_ms",
+                 report->shows_accuracy ? ",accuracy" : "");
+}
+
+bool hr_usage_print(const struct hr_usage_report *report, const struct hr_usage_label *label, struct hr_span result,
+                    const char *error)
+{
+    const struct hr_span limits = hr_pairs_find(result, HR_SPAN("limits"));
+    struct hr_items rows = {0};
+    if (error == NULL && (hr_items_begin(limits, &rows) != HR_OK || rows.left == 0)) {
+        error = "no limit applies to these attributes; --limits reads a limit whatever its conditions";
+    }
+    struct row worst = {.fault = NULL};
+    for (uint32_t count = error != NULL ? 1 : rows.left; count > 0; count--) {
+        struct hr_span map;
+        struct row row = read_row(report, hr_items_next(&rows, &map) ? map : HR_SPAN(""));
+        row.fault = error != NULL ? error : row.fault;
+        if (worst.fault == NULL && (row.fault != NULL || row_accuracy(&row) > row_accuracy(&worst))) {
+            worst = row;
+        }
+        if (report->format != HR_USAGE_JSON) {
+            (report->format == HR_USAGE_CSV ? print_csv : print_text)(report, label, &row);
+        }
+    }
+    if (report->format == HR_USAGE_JSON) {
+        print_json(label, limits, error);
+        if (report->shows_accuracy) {
+            (void)fputs(",\"note\":", stdout);
+            hr_text_print_json(stdout, hr_span_of(note_of(&worst)));
+            (void)(worst.fault != NULL ? printf(",\"accuracy\":null")
+                                       : printf(",\"accuracy\":\"%s\"", hr_accuracy_name(row_accuracy(&worst))));
+        }
+        (void)puts("}");
+    }
+    return worst.fault == NULL && row_accuracy(&worst) <= report->accepted;
+}
