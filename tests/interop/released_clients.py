@@ -15,7 +15,7 @@ import programs
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-RELEASES = "71c0c58", "0a5154af", "9243b2af"
+RELEASES = "71c0c58", "0a5154af", "9243b2af", "8bbea850"
 BUILT = "node_modules", "dist", "__pycache__"
 
 
