@@ -35,6 +35,11 @@ def code_of(page):
     return "\n".join(re.findall(r"^```python\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL))
 
 
+def block(page, language, text=""):
+    blocks = re.findall(rf"^```{language}\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
+    return next(one for one in blocks if text in one)
+
+
 class NodeCase(unittest.TestCase):
     """The tests of a class share a node."""
     LIMITS = ""

@@ -34,15 +34,10 @@ from opentelemetry.metrics import NoOpMeter
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
-from support import PATIENT, ROOT, NodeCase, new_key
+from support import PATIENT, ROOT, NodeCase, block, new_key
 
 GUIDE = "docs/guides/clients.md"
 urlpatterns = []
-
-
-def block(page, language, text=""):
-    blocks = re.findall(rf"^```{language}\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
-    return next(one for one in blocks if text in one)
 
 
 class Case(NodeCase):

@@ -8,11 +8,12 @@ import functools
 import inspect
 import weakref
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
-from typing import Any, TypeVar
+from typing import Any, NoReturn, TypeVar
 from urllib.parse import unquote_to_bytes
 
 from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefunction, sync_to_async
 from django.conf import settings  # type: ignore[import-untyped]
+from django.core.exceptions import PermissionDenied  # type: ignore[import-untyped]
 from django.http import HttpResponse  # type: ignore[import-untyped]
 from django.utils.module_loading import import_string  # type: ignore[import-untyped]
 
@@ -27,6 +28,14 @@ __all__ = ["RateLimitMiddleware", "exempt", "limit"]
 
 T = TypeVar("T")
 MARK = "_headroom"
+RESPONDERS = "_headroom_responders"
+"""In a request's META: the functions whose return value is its response."""
+RAISED = "_headroom_raised"
+"""In a request's META: the response of a refusal that was raised, until that is caught and sent."""
+
+
+class _Refused(PermissionDenied):  # type: ignore[misc]
+    """Ends a refused request from a function whose return value is not the response."""
 
 
 class RateLimitMiddleware:
@@ -63,7 +72,12 @@ class RateLimitMiddleware:
             raise
 
     def process_view(self, request: Any, view: Any, *_: object) -> Any:
-        return _response(request.META[MARK].dispatch(*_declarations(view, request.method), _caller(request)))
+        handler = _handler(view, request.method)
+        request.META[RESPONDERS] = inspect.unwrap(view), inspect.unwrap(handler)
+        return _response(request.META[MARK].dispatch(*_declarations(view, handler), _caller(request)))
+
+    def process_exception(self, request: Any, error: Exception) -> Any:
+        return request.META.pop(RAISED, None)
 
 
 def limit(*, cost: int | Callable[[Any], int] | None = None, limits: Sequence[str] | None = None,
@@ -79,31 +93,51 @@ def exempt(target: T) -> T:
 
 
 def _declare(route: Route, target: T) -> T:
-    def reach(args: tuple[Any, ...]) -> Any:
+    def reach(view: Callable[..., Any], args: tuple[Any, ...]) -> Any:
         request = args[0] if hasattr(args[0], "META") else args[1]
         if MARK not in request.META:
             log.warning("%s is not limited: it has not passed RateLimitMiddleware", request.path)
             return None
-        return _response(request.META[MARK].reach(route, _caller(request)))
+        refusal = request.META.get(RAISED) or _response(request.META[MARK].reach(route, _caller(request)))
+        if refusal and inspect.unwrap(view) not in request.META.get(RESPONDERS, ()):
+            _raise(request, refusal)
+        return refusal
 
     def wrap(view: Callable[..., Any]) -> Callable[..., Any]:
         def checked(*args: Any, **kwargs: Any) -> Any:
-            return reach(args) or view(*args, **kwargs)
+            return reach(view, args) or view(*args, **kwargs)
 
         async def checked_async(*args: Any, **kwargs: Any) -> Any:
-            return await sync_to_async(reach)(args) or await view(*args, **kwargs)
+            return await sync_to_async(reach)(view, args) or await view(*args, **kwargs)
 
         return functools.wraps(view)(checked_async if iscoroutinefunction(view) else checked)
 
     return declare(MARK, route, target, None if isinstance(target, type) else wrap)
 
 
-def _declarations(view: Any, method: str) -> tuple[list[Route], list[Route]]:
-    """Django REST framework has `cls` and `actions`, and its `api_view` keeps the function in a closure."""
-    view_class = getattr(view, "view_class", None) or getattr(view, "cls", None)
-    handler = handler_of(view_class, getattr(view, "actions", {}).get(method.lower(), method))
+def _raise(request: Any, refusal: Any) -> NoReturn:
+    """A caller may ignore a returned refusal, as REST framework does with `initial`, or take it for a yes, as with
+    `has_permission`. The request would go on without the skipped function."""
+    request.META[RAISED] = refusal
+    if rest_view := getattr(request, "parser_context", {}).get("view"):  # This instance serves only this request.
+        rest_view.handle_exception = lambda error: request.META.pop(RAISED, refusal)
+    raise _Refused
+
+
+def _view_class(view: Any) -> Any:
+    return getattr(view, "view_class", None) or getattr(view, "cls", None)
+
+
+def _handler(view: Any, method: str) -> Any:
+    """Of a class-based view. REST framework has `actions`, and its `api_view` keeps the function in a closure."""
+    handler = handler_of(_view_class(view), getattr(view, "actions", {}).get(method.lower(), method))
     if inspect.isfunction(handler) and handler.__qualname__.startswith("api_view."):
-        handler = inspect.getclosurevars(handler).nonlocals.get("func")
+        return inspect.getclosurevars(handler).nonlocals.get("func")
+    return handler
+
+
+def _declarations(view: Any, handler: Any) -> tuple[list[Route], list[Route]]:
+    view_class = _view_class(view)
     # The dispatch of an async class runs in the event loop, where no check may block.
     groups = declared(MARK, view_class, view_class and iscoroutinefunction(view) and view_class.dispatch)
     return groups, [route for route in declared(MARK, view, handler) if route not in groups]
@@ -131,7 +165,10 @@ def _response(refusal: Refusal | None) -> Any:
 
 
 def _finish(request: Any, checks: _Checks, response: Any) -> Any:
-    if refusal := _response(request.META.pop(MARK).finish(_caller(request))):
+    visit = request.META.pop(MARK)
+    request.META.pop(RESPONDERS, None)
+    refusal = request.META.pop(RAISED, None) or _response(visit.finish(_caller(request)))
+    if refusal and refusal is not response:
         refusal._resource_closers = response._resource_closers
         response = refusal
     for name, value in checks.headers():
