@@ -1,0 +1,234 @@
+package headroom;
+
+import headroom.Exchange.Outcome;
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.StandardSocketOptions;
+import java.nio.ByteBuffer;
+import java.nio.channels.SelectionKey;
+import java.nio.channels.SocketChannel;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Queue;
+import java.util.function.Consumer;
+
+/**
+ * One connection to a node, which all calls share. Requests wait in a queue while it connects, and those of one round
+ * of the {@link EventLoop} go out in one write. Only the loop's thread uses it.
+ */
+final class Connection {
+    private static final int BATCH_BYTES = 64 << 10;
+    private static final String SILENCE = "did not answer in time";
+
+    private final EventLoop loop;
+    private final Endpoint endpoint;
+    private final Settings settings;
+    private final long openedMs;
+
+    private final Map<Long, Exchange> waiting = new HashMap<>();
+    private final Queue<Exchange> unsent = new ArrayDeque<>();
+    private long lastMsgid;
+    private ByteBuffer input = ByteBuffer.allocate(2 * Transport.READ_BYTES);
+    private ByteBuffer output = ByteBuffer.allocate(0);
+
+    private final List<InetAddress> untried = new ArrayList<>();
+    private SocketChannel channel;
+    private SelectionKey key;
+    /** It is null until TCP has connected. */
+    private Transport transport;
+    private boolean established;
+    private boolean ended;
+    private long dialedMs;
+    private long heardMs;
+
+    Connection(EventLoop loop, Endpoint endpoint, Settings settings) {
+        this.loop = loop;
+        this.endpoint = endpoint;
+        this.settings = settings;
+        openedMs = loop.waitedMs();
+        loop.add(this);
+        authenticate();
+        endpoint.resolve().whenCompleteAsync((addresses, error) -> {
+            if (error == null) {
+                untried.addAll(addresses);
+                Collections.shuffle(untried);
+            }
+            dialNext(error == null ? "the host has no address" : error.toString());
+        }, loop);
+    }
+
+    /** Sends the token, if any. Nobody waits for the answer: a refusal shows in the calls that follow. */
+    void authenticate() {
+        if (settings.token() != null) {
+            long timeoutMs = settings.otherTimeoutMs();
+            send("auth", Map.of("token", settings.token()), timeoutMs, timeoutMs, ignored -> { });
+        }
+    }
+
+    /** The outcome comes in a task of its own. */
+    void send(String method, Map<String, ?> params, long patienceMs, long timeLeftMs, Consumer<Exchange> onOutcome) {
+        lastMsgid = lastMsgid % 0xffff_fffeL + 1;
+        byte[] request = Wire.encode(lastMsgid, method, params);
+        Exchange exchange = new Exchange(lastMsgid, request, loop.waitedMs(), patienceMs, timeLeftMs, onOutcome);
+        waiting.put(exchange.msgid, exchange);
+        unsent.add(exchange);
+    }
+
+    boolean isWaiting() {
+        return !established || !waiting.isEmpty();
+    }
+
+    boolean hasEnded() {
+        return ended;
+    }
+
+    private void dialNext(String lastProblem) {
+        if (ended || untried.isEmpty()) {
+            end(lastProblem);
+            return;
+        }
+        closeChannel();
+        dialedMs = loop.waitedMs();
+        InetSocketAddress address = new InetSocketAddress(untried.remove(0), endpoint.port);
+        try {
+            channel = SocketChannel.open();
+            channel.configureBlocking(false);
+            channel.setOption(StandardSocketOptions.TCP_NODELAY, true);
+            key = loop.register(channel, this);
+            if (channel.connect(address)) {
+                onSelected();
+            }
+        } catch (IOException | UnsupportedOperationException | IllegalArgumentException e) { // As without IPv6.
+            dialNext(e.toString());
+        }
+    }
+
+    void onSelected() {
+        try {
+            if (transport != null) {
+                read();
+            } else if (channel.finishConnect()) {
+                transport = settings.tls() == null
+                        ? new Transport(channel) : new TlsTransport(channel, settings.tls(), endpoint);
+            }
+        } catch (IOException e) {
+            if (transport == null) {
+                dialNext(e.toString());
+            } else {
+                end(e.toString());
+            }
+        }
+    }
+
+    private void read() throws IOException {
+        if (input.remaining() < Transport.READ_BYTES) {
+            input = ByteBuffer.allocate(2 * input.capacity()).put(input.flip());
+        }
+        int before = input.position();
+        boolean open = transport.read(input);
+        if (input.position() > before) {
+            heardMs = loop.waitedMs();
+            input.flip();
+            for (Wire.Response response = Wire.decode(input); response != null; response = Wire.decode(input)) {
+                Exchange exchange = waiting.get(response.msgid());
+                if (exchange != null && exchange.sent) {
+                    exchange.response = response;
+                    finish(exchange, Outcome.ANSWERED, null);
+                }
+            }
+            input.compact();
+        }
+        if (!open) {
+            end("closed the connection");
+        }
+    }
+
+    /** Writes what the socket takes. */
+    void flush() {
+        if (ended || transport == null) {
+            return;
+        }
+        try {
+            boolean written = transport.write(output);
+            if (!established && transport.isReady()) {
+                established = true;
+                heardMs = loop.waitedMs();
+            }
+            while (established && written && !output.hasRemaining() && !unsent.isEmpty()) {
+                output = nextBatch();
+                written = transport.write(output);
+            }
+            key.interestOps(written ? SelectionKey.OP_READ : SelectionKey.OP_READ | SelectionKey.OP_WRITE);
+        } catch (IOException e) {
+            end(e.toString());
+        }
+    }
+
+    private ByteBuffer nextBatch() {
+        ByteArrayOutputStream batch = new ByteArrayOutputStream(256);
+        while (batch.size() < BATCH_BYTES && !unsent.isEmpty()) {
+            Exchange exchange = unsent.remove();
+            exchange.sent = true;
+            batch.writeBytes(exchange.request);
+        }
+        return ByteBuffer.wrap(batch.toByteArray());
+    }
+
+    /** Ends the exchanges that have waited enough. */
+    void onTick() {
+        long now = loop.waitedMs();
+        for (Exchange exchange : List.copyOf(waiting.values())) {
+            boolean silent = now - Math.max(exchange.startedMs, heardMs) >= exchange.patienceMs;
+            if (silent && established) {
+                end(Outcome.SILENT, SILENCE);
+                return;
+            } else if (silent) { // It goes on connecting, for later calls.
+                finish(exchange, Outcome.SILENT, SILENCE);
+            } else if (now >= exchange.deadlineMs) {
+                finish(exchange, Outcome.LATE, "had not answered at the call's deadline");
+            }
+        }
+        unsent.removeIf(exchange -> exchange.outcome != null);
+        if (!established && now - openedMs >= settings.checkTimeoutMs()) {
+            end(Outcome.SILENT, SILENCE);
+        } else if (transport == null && !untried.isEmpty() && now - dialedMs >= settings.patienceMs()) {
+            dialNext(SILENCE);
+        }
+    }
+
+    private void finish(Exchange exchange, Outcome outcome, String problem) {
+        waiting.remove(exchange.msgid);
+        exchange.outcome = outcome;
+        exchange.problem = problem;
+        loop.execute(() -> exchange.onOutcome.accept(exchange));
+    }
+
+    void end(String problem) {
+        end(Outcome.BROKEN, problem);
+    }
+
+    private void end(Outcome outcome, String problem) {
+        ended = true;
+        closeChannel();
+        unsent.clear();
+        List.copyOf(waiting.values()).forEach(exchange -> finish(exchange, outcome, problem));
+    }
+
+    private void closeChannel() {
+        try (SocketChannel closing = channel) {
+            channel = null;
+            if (closing != null && !waiting.isEmpty()) {
+                // After a reset, a stalled node drops the requests that it has not read.
+                closing.setOption(StandardSocketOptions.SO_LINGER, 0);
+            }
+        } catch (IOException e) {
+            settings.warnings().warn("cannot close a connection", e);
+        }
+    }
+}

@@ -1,0 +1,59 @@
+package headroom;
+
+import java.net.InetAddress;
+import java.net.UnknownHostException;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** A node's host and port, with the addresses that the host last had. */
+final class Endpoint {
+    private static final String DEFAULT_PORT = "7400";
+    private static final Pattern FORM =
+            Pattern.compile("(?:tcp://)?(?:([\\w.-]+)|\\[([\\p{XDigit}.]*:[\\w:.%-]+)])(?::(\\d{1,5}))?");
+
+    final String host;
+    final int port;
+
+    private CompletableFuture<List<InetAddress>> lookup;
+    private volatile List<InetAddress> known;
+
+    Endpoint(String text) {
+        Matcher found = FORM.matcher(text);
+        port = found.matches() ? Integer.parseInt(Objects.requireNonNullElse(found.group(3), DEFAULT_PORT)) : 0;
+        if (port < 1 || port > 65535) {
+            throw new IllegalArgumentException(
+                    "a node is HOST, HOST:PORT or [IPV6]:PORT of its RPC port, not \"" + text + "\"");
+        }
+        host = Objects.requireNonNullElse(found.group(1), found.group(2));
+    }
+
+    /**
+     * Gives the last addresses at once if there are any, so that slow or failing DNS is no outage. A lookup goes on in
+     * the background, and serves the next connection.
+     */
+    synchronized CompletableFuture<List<InetAddress>> resolve() {
+        if (lookup == null || lookup.isDone()) {
+            CompletableFuture<List<InetAddress>> result = new CompletableFuture<>();
+            Threads.BLOCKING.execute(() -> lookUp(result));
+            lookup = result;
+        }
+        return known == null ? lookup : CompletableFuture.completedFuture(known);
+    }
+
+    private void lookUp(CompletableFuture<List<InetAddress>> result) {
+        try {
+            known = List.of(InetAddress.getAllByName(host));
+            result.complete(known);
+        } catch (UnknownHostException | RuntimeException e) {
+            result.completeExceptionally(e);
+        }
+    }
+
+    @Override
+    public String toString() {
+        return (host.contains(":") ? "[" + host + "]" : host) + ":" + port;
+    }
+}
