@@ -9,6 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/minmax.h"
+
 typedef int64_t hr_ns;
 
 struct hr_wall {
@@ -69,7 +71,7 @@ static inline bool hr_period_is_valid(uint64_t period_ns)
 /* Subtracts down to 0 at most. Returns what was subtracted. */
 static inline uint64_t hr_subtract(uint64_t *from, uint64_t amount)
 {
-    amount = amount < *from ? amount : *from;
+    amount = hr_min(amount, *from);
     *from -= amount;
     return amount;
 }

@@ -14,8 +14,15 @@ static inline size_t sequence_bytes(const unsigned char *at, size_t left)
         return 0;
     }
     size_t bytes = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-    low = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : low;
-    high = first == 0xed ? 0x9f : first == 0xf4 ? 0x8f : high;
+    if (first == 0xe0) {
+        low = 0xa0;
+    } else if (first == 0xf0) {
+        low = 0x90;
+    } else if (first == 0xed) {
+        high = 0x9f;
+    } else if (first == 0xf4) {
+        high = 0x8f;
+    }
     if (left < bytes || at[1] < low || at[1] > high) {
         return 0;
     }

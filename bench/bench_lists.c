@@ -131,8 +131,12 @@ static void measure(const char *path, enum kind kind, uint32_t entries)
             write_value(&rng, kind == TEXTS ? TEXTS : ADDRESSES, values + i * VALUE_BYTES);
         }
         int64_t without = ns_per_check(&plain, values, count), with = ns_per_check(&listed, values, count);
-        plain_ns = without < plain_ns ? without : plain_ns;
-        listed_ns = with < listed_ns ? with : listed_ns;
+        if (without < plain_ns) {
+            plain_ns = without;
+        }
+        if (with < listed_ns) {
+            listed_ns = with;
+        }
     }
     (void)printf("%-22s %9" PRIu32 " %8" PRId64 " %11" PRId64 " %8" PRId64 " %9" PRId64 "\n", kind_names[kind], entries,
                  load_ns / HR_NS_PER_MS, plain_ns, listed_ns, listed_ns - plain_ns);

@@ -257,11 +257,19 @@ static bool read_option(const char *name, const char *value, struct options *opt
 {
     uint64_t number = strtoull(value, NULL, 10);
     for (int i = 0; strcmp(name, "--durability") == 0 && i < 3; i++) {
-        options->only = strcmp(value, names[i]) == 0 ? i : options->only;
+        if (strcmp(value, names[i]) == 0) {
+            options->only = i;
+        }
     }
-    options->per_second = strcmp(name, "--rate") == 0 ? number : options->per_second;
-    options->requests = strcmp(name, "--requests") == 0 ? number : options->requests;
-    options->rounds = strcmp(name, "--rounds") == 0 ? (int)number : options->rounds;
+    if (strcmp(name, "--rate") == 0) {
+        options->per_second = number;
+    }
+    if (strcmp(name, "--requests") == 0) {
+        options->requests = number;
+    }
+    if (strcmp(name, "--rounds") == 0) {
+        options->rounds = (int)number;
+    }
     return options->per_second > 0 && options->requests > 0 && options->rounds > 0 && options->rounds <= ROUNDS_MAX;
 }
 

@@ -145,11 +145,21 @@ static int serve(struct echo *echo, uint16_t port)
     int bytes = sizeof(address);
     echo->listener.data = echo;
     int status = uv_ip4_addr("127.0.0.1", port, &address);
-    status = status != 0 ? status : uv_loop_init(&echo->loop);
-    status = status != 0 ? status : uv_tcp_init(&echo->loop, &echo->listener);
-    status = status != 0 ? status : uv_tcp_bind(&echo->listener, (const struct sockaddr *)&address, 0);
-    status = status != 0 ? status : uv_listen((uv_stream_t *)&echo->listener, BACKLOG, on_connection);
-    status = status != 0 ? status : uv_tcp_getsockname(&echo->listener, (struct sockaddr *)&address, &bytes);
+    if (status == 0) {
+        status = uv_loop_init(&echo->loop);
+    }
+    if (status == 0) {
+        status = uv_tcp_init(&echo->loop, &echo->listener);
+    }
+    if (status == 0) {
+        status = uv_tcp_bind(&echo->listener, (const struct sockaddr *)&address, 0);
+    }
+    if (status == 0) {
+        status = uv_listen((uv_stream_t *)&echo->listener, BACKLOG, on_connection);
+    }
+    if (status == 0) {
+        status = uv_tcp_getsockname(&echo->listener, (struct sockaddr *)&address, &bytes);
+    }
     if (status != 0) {
         (void)fprintf(stderr, "echo_uv: %s\n", uv_strerror(status));
         return 1;

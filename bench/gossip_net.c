@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
+
 #define OUTBOX_BYTES (1U << 20)
 #define QUESTION_NS HR_NS_PER_MS /* between two questions: to ask after each packet would take too long */
 
@@ -268,7 +270,7 @@ static bool step(struct gossip_net *net, hr_ns until)
     if (at > until) {
         return false;
     }
-    net->now = at > net->now ? at : net->now;
+    net->now = hr_max(net->now, at);
     if (packet_at_ns <= node_at_ns) {
         struct hr_sim_packet packet;
         if (hr_net_receive(net->links, net->now, &packet)) {

@@ -1,5 +1,6 @@
 /* The limiter's clocks. */
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "limiter/limiter_state.h"
 
 bool hr_limiter_set_common_wall(struct hr_limiter *limiter, struct hr_common_wall wall)
@@ -30,7 +31,7 @@ struct hr_wall hr_limiter_wall(const struct hr_limiter *limiter, struct hr_now n
 struct hr_now hr_limiter_set_time(struct hr_limiter *limiter, struct hr_now now)
 {
     hr_ns steady = hr_clamp_time(hr_defect(WALL_RATES) ? now.wall.ns : now.steady);
-    limiter->now.steady = steady > limiter->now.steady ? steady : limiter->now.steady;
+    limiter->now.steady = hr_max(limiter->now.steady, steady);
     limiter->now.wall = hr_limiter_wall(limiter, now);
     return limiter->now;
 }

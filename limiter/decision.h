@@ -191,12 +191,16 @@ static inline void hr_decision_reduce(struct hr_decision *decision, int64_t dela
         }
         if (row->allowed) {
             warning = true;
-            percent = hr_row_warning_percent(row) > percent ? hr_row_warning_percent(row) : percent;
+            if (hr_row_warning_percent(row) > percent) {
+                percent = hr_row_warning_percent(row);
+            }
             continue;
         }
         bool precedes =
             denier == NULL || row->reason > denier->reason || (hr_row_is_presumed(denier) && !hr_row_is_presumed(row));
-        denier = precedes ? row : denier;
+        if (precedes) {
+            denier = row;
+        }
         if (wait_ms != HR_NEVER_MS && (row->retry_after_ms == HR_NEVER_MS || row->retry_after_ms > wait_ms)) {
             wait_ms = row->retry_after_ms;
         }

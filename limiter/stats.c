@@ -5,7 +5,9 @@
 void hr_stats_open(struct hr_stats *stats, uint16_t account)
 {
     stats->by_account[account] = (struct hr_limit_stats){0};
-    stats->account_count = account < stats->account_count ? stats->account_count : account + 1U;
+    if (account >= stats->account_count) {
+        stats->account_count = account + 1U;
+    }
 }
 
 static bool is_own(const struct hr_stats *stats, struct hr_id128 counter, struct hr_now now)

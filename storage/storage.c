@@ -44,7 +44,9 @@ enum hr_err hr_store_offer(struct hr_span key, struct hr_span value, hr_store_vi
     struct hr_record record;
     enum hr_err err = hr_record_decode(key, value, &record);
     if (visit != NULL) {
-        err = err == HR_OK ? visit(user, &record) : err;
+        if (err == HR_OK) {
+            err = visit(user, &record);
+        }
     } else if (err != HR_E_CORRUPT) { /* hr_store_find_damage, here and below */
         err = HR_OK;
     } else if (user != NULL && hr_batch_delete_span(user, key) == HR_E_FULL) {

@@ -173,7 +173,11 @@ static void check_denied(struct hr_balance *balance, const struct hr_bounds_quer
             return;
         }
         hr_ns *since = &account->refused_since[query->region];
-        *since = expects_loan ? 0 : *since != 0 ? *since : query->at;
+        if (expects_loan) {
+            *since = 0;
+        } else if (*since == 0) {
+            *since = query->at;
+        }
         if (expects_loan || query->sent - *since < LOAN_NS || account->is_forfeited) {
             return;
         }
@@ -193,7 +197,9 @@ static void note_held(struct account *account, const struct hr_bounds_query *que
         account->of[i].held = 0;
     }
     account->of[query->region].held += cost;
-    account->held_at = cost > 0 ? query->at : account->held_at;
+    if (cost > 0) {
+        account->held_at = query->at;
+    }
 }
 
 static void note_decision(struct hr_balance *balance, const struct hr_bounds_query *query,
@@ -210,7 +216,9 @@ static void note_decision(struct hr_balance *balance, const struct hr_bounds_que
     }
     if (decision->allowed) {
         account->refused_since[query->region] = 0;
-        account->debited_at = query->adjusts == HR_ADJUST_CHARGE ? query->at : account->debited_at;
+        if (query->adjusts == HR_ADJUST_CHARGE) {
+            account->debited_at = query->at;
+        }
         if (is_sure && account->debited_at < query->sent) {
             check_admitted(balance, query, touch);
         }

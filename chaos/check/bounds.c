@@ -420,8 +420,8 @@ static void trim(struct region *region)
 
 static void note_walls(struct region *region, const struct hr_bounds_condition *condition)
 {
-    region->wall_min.ns = condition->wall_min.ns < region->wall_min.ns ? condition->wall_min.ns : region->wall_min.ns;
-    region->wall_max.ns = condition->wall_max.ns > region->wall_max.ns ? condition->wall_max.ns : region->wall_max.ns;
+    region->wall_min.ns = hr_min(region->wall_min.ns, condition->wall_min.ns);
+    region->wall_max.ns = hr_max(region->wall_max.ns, condition->wall_max.ns);
 }
 
 /* True if any right has moved since the last call. */
@@ -432,7 +432,9 @@ static bool has_shifted(struct hr_bounds *bounds, uint32_t index, hr_ns at)
     bool has_shifted = marks.moves != region->moves || marks.shifts != region->shifts;
     region->moves = marks.moves;
     region->shifts = marks.shifts;
-    region->shifted_at = has_shifted ? at : region->shifted_at;
+    if (has_shifted) {
+        region->shifted_at = at;
+    }
     return has_shifted;
 }
 
@@ -504,14 +506,18 @@ void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct 
     note_walls(region, condition);
     bool is_struck = has_shifted(bounds, index, at) || condition->faults > 0 || region->faults > 0;
     region->is_wide |= condition->is_wide || (region->is_shaky && condition->faults > region->faults);
-    region->struck_at = is_struck ? at : region->struck_at;
+    if (is_struck) {
+        region->struck_at = at;
+    }
     region->faults = condition->faults;
     region->has_had_fault |= condition->faults > 0 || condition->founders > 1;
     bool is_shaky = is_struck || at - region->struck_at < SETTLES_NS;
     if (region->is_shaky && !is_shaky) {
         /* A start forgets nothing; and what is forgiven in vain would hide later losses of a counter that drains
          * slowly. */
-        region->forgot = region->has_had_fault ? region->forgot : marks.moves + marks.losses;
+        if (!region->has_had_fault) {
+            region->forgot = marks.moves + marks.losses;
+        }
         (void)forgive_moved(bounds, index);
         end_outage(bounds, region, at);
         region->is_wide = false;
@@ -663,12 +669,10 @@ static bool forgive_moved_anywhere(struct hr_bounds *bounds)
     bool has_moved = false;
     for (uint32_t i = 0; i < bounds->config.regions; i++) {
         has_moved |= forgive_moved(bounds, i);
-        bounds->world.wall_min.ns = bounds->regions[i].wall_min.ns < bounds->world.wall_min.ns || i == 0
-                                        ? bounds->regions[i].wall_min.ns
-                                        : bounds->world.wall_min.ns;
-        bounds->world.wall_max.ns = bounds->regions[i].wall_max.ns > bounds->world.wall_max.ns
-                                        ? bounds->regions[i].wall_max.ns
-                                        : bounds->world.wall_max.ns;
+        if (bounds->regions[i].wall_min.ns < bounds->world.wall_min.ns || i == 0) {
+            bounds->world.wall_min.ns = bounds->regions[i].wall_min.ns;
+        }
+        bounds->world.wall_max.ns = hr_max(bounds->world.wall_max.ns, bounds->regions[i].wall_max.ns);
     }
     return has_moved;
 }
@@ -684,7 +688,9 @@ static enum hr_err admitted_of_cap(struct hr_bounds *bounds, const struct hr_bou
     const struct hr_now now = steady(fast(query->at));
     hr_ns span = query->at - query->sent;
     hr_model_advance(&bound->low, rule, now);
-    bound->span = is_untouched(&bound->low, rule) || span > bound->span ? span : bound->span;
+    if (is_untouched(&bound->low, rule) || span > bound->span) {
+        bound->span = span;
+    }
     struct hr_rule low = slackened(bounds, &bounds->world, touch->limit, bound->span);
     low.capacity += limit->rule.capacity * limit->slack_ppm / HR_PPM;
     bool fits = hr_model_fits(&bound->low, &low, touch->cost, now);
@@ -722,7 +728,9 @@ static enum hr_err admitted(struct hr_bounds *bounds, const struct hr_bounds_que
     const struct hr_rule *low = &bounds->low[touch->limit];
     hr_model_advance(&bound->low, low, steady(fast(query->at)));
     hr_ns span = query->at - query->sent;
-    bound->span = is_untouched(&bound->low, low) || span > bound->span ? span : bound->span;
+    if (is_untouched(&bound->low, low) || span > bound->span) {
+        bound->span = span;
+    }
     const struct hr_limit *limit = &bounds->config.universe->limits->limits[touch->limit];
     if (query->adjusts == HR_ADJUST_CHARGE) {
         bound->debited_at = query->at;
@@ -761,7 +769,9 @@ static enum hr_err admitted_alone(struct hr_bounds *bounds, const struct hr_boun
     struct hr_rule low = bounds->low[touch->limit];
     low.rate *= 2;
     hr_model_advance(model, &low, now);
-    alone->span = is_untouched(model, &low) || span > alone->span ? span : alone->span;
+    if (is_untouched(model, &low) || span > alone->span) {
+        alone->span = span;
+    }
     if (hr_model_remaining(model, &low, now) == low.capacity) {
         alone->excess_sum = alone->excess_max = 0;
     }
@@ -823,7 +833,7 @@ static void admitted_in_outage(struct hr_bounds *bounds, const struct hr_bounds_
     }
     count->degraded += query->has_id ? 0 : cost;
     count->by_fallback += query->shape->touch_count == 1 && !query->shape->is_partial ? cost : 0;
-    count->cost_max = cost > count->cost_max ? cost : count->cost_max;
+    count->cost_max = hr_max(count->cost_max, cost);
     const struct hr_outage_terms terms = terms_of(bounds, region, counter, query->at);
     uint64_t most = hr_fallback_bound(&limit->rule, &terms);
     bool may_have_forgotten = marks_of(bounds, region).moves != region->outage.marks.moves || terms.restarts > 0;

@@ -63,7 +63,9 @@ struct hr_comparison hr_comparison_total(const struct hr_comparison phases[HR_PH
 bool hr_comparisons_add(struct hr_comparisons *sum, const struct hr_limit_comparison *part)
 {
     uint32_t i = 0;
-    sum->limits = sum->limits != NULL ? sum->limits : calloc(HR_LIMITS_MAX, sizeof(*sum->limits));
+    if (sum->limits == NULL) {
+        sum->limits = calloc(HR_LIMITS_MAX, sizeof(*sum->limits));
+    }
     while (sum->limits != NULL && i < sum->limit_count && strcmp(sum->limits[i].name, part->name) != 0) {
         i++;
     }
@@ -380,7 +382,9 @@ static void add_to_chart(struct hr_central *central, struct hr_limit_comparison 
                          uint64_t cost, bool was_admitted)
 {
     hr_ns index = event.at / (central->config.timing.lasts / HR_CHART_SLOTS);
-    limit->slots = limit->slots != NULL ? limit->slots : calloc(HR_CHART_SLOTS, sizeof(*limit->slots));
+    if (limit->slots == NULL) {
+        limit->slots = calloc(HR_CHART_SLOTS, sizeof(*limit->slots));
+    }
     if (limit->slots != NULL && index < HR_CHART_SLOTS) {
         limit->slots[index].decided += cost;
         limit->slots[index].central_admitted += central->decisions[CENTRAL].allowed ? cost : 0;
@@ -439,7 +443,9 @@ struct hr_central_verdict hr_central_compare(struct hr_central *central, struct 
         }
         if (hr_row_mode(row) == HR_ENFORCE) {
             add_to_chart(central, limit, event, request.cost, told->allowed);
-            cause = hr_span_equal(row->limit->name, denier) ? count : cause;
+            if (hr_span_equal(row->limit->name, denier)) {
+                cause = count;
+            }
             touches[count++] = (struct touch){&central->config.limits->limits[row->limit - central->limits],
                                               open_account(central, event, row, told->allowed), &limit->phases[phase]};
         }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "chaos/check/model.h"
 #include "chaos/check/periods.h"
 
@@ -59,7 +60,7 @@ static uint64_t *new_cost_max(const struct hr_key_space *universe)
     for (uint32_t i = 0; costs != NULL && i < universe->shape_count; i++) {
         for (uint32_t k = 0; k < universe->shapes[i].touch_count; k++) {
             const struct hr_sim_touch *touch = &universe->shapes[i].touches[k];
-            costs[touch->counter] = touch->cost > costs[touch->counter] ? touch->cost : costs[touch->counter];
+            costs[touch->counter] = hr_max(costs[touch->counter], touch->cost);
         }
     }
     return costs;
@@ -132,7 +133,9 @@ void hr_checker_tell(struct hr_checker *checker, enum hr_check check, hr_ns at, 
     (void)vsnprintf(verdict->first, sizeof(verdict->first), format, args); /* a cut text still tells what it is about */
     va_end(args);
     verdict->first_at = at;
-    checker->first = checker->first == HR_CHECK_COUNT ? check : checker->first;
+    if (checker->first == HR_CHECK_COUNT) {
+        checker->first = check;
+    }
 }
 
 void hr_checker_skip(struct hr_checker *checker, enum hr_check check)
@@ -197,7 +200,7 @@ static void forgive_all(struct hr_checker *checker, struct domain *domain)
 
 static void note_wall(struct domain *domain, struct hr_now now)
 {
-    domain->latest_wall_ns = now.wall.ns > domain->latest_wall_ns ? now.wall.ns : domain->latest_wall_ns;
+    domain->latest_wall_ns = hr_max(domain->latest_wall_ns, now.wall.ns);
 }
 
 static void doubt_all(struct hr_checker *checker, struct domain *domain, struct hr_now now)

@@ -205,10 +205,14 @@ static void add_amount(struct maker *maker, const struct hr_limit *limit, struct
 {
     static const uint64_t halves[4] = {0, 1, 4, 6};
     uint64_t hash = 0, own = limit->rule.rate > 0 ? limit->rule.rate : limit->rule.capacity;
-    own = limit->denies_all ? BOUGHT : own;
+    if (limit->denies_all) {
+        own = BOUGHT;
+    }
     for (uint32_t i = 0; i < limit->key_count; i++) {
         const struct hr_span *value = value_in(params, limit->key[i]);
-        hash = value != NULL ? hr_plain_hash(value->at, value->bytes, hash) : hash;
+        if (value != NULL) {
+            hash = hr_plain_hash(value->at, value->bytes, hash);
+        }
     }
     uint64_t amount = (own * halves[(hash + 2) % 4] + 1) / 2;
     if (amount > 0 && params->attribute_count < ATTRIBUTES_MAX && value_in(params, limit->amount_from) == NULL) {
@@ -268,7 +272,9 @@ static struct hr_id128 name_counter(const struct hr_key_space *universe, const s
     }
     bool is_sharded = universe->limits->limits[limit].shard_by.bytes > 0;
     const struct hr_span *tenant = is_sharded ? hr_match_tenant(&universe->set, match, limit) : NULL;
-    used = tenant != NULL ? append_value(bytes, used, tenant) : used;
+    if (tenant != NULL) {
+        used = append_value(bytes, used, tenant);
+    }
     return hr_keyed_hash(&key, bytes, used);
 }
 

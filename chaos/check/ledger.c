@@ -16,7 +16,9 @@ static struct hr_rule reserve_rule(const struct hr_limit *limit, uint32_t region
     if (hr_algorithm_is_bucket(rule.algorithm)) {
         rule.rate = limit->rule.rate <= UINT32_MAX ? limit->rule.rate * limit->reserve_ppm / HR_PPM : 0;
         rule.period_ns *= regions;
-        rule.capacity = rule.rate > 0 ? rule.capacity : 0;
+        if (rule.rate <= 0) {
+            rule.capacity = 0;
+        }
     }
     return rule;
 }
@@ -33,7 +35,9 @@ static struct hr_ledger_limit describe(const struct hr_ledger_config *config, co
         entry.period_from[HR_BILL_CURRENT] = last.begin_s * HR_NS_PER_S;
         entry.period_from[HR_BILL_PREVIOUS] = hr_model_period_at(rule, last.begin_s - 1).begin_s * HR_NS_PER_S;
     }
-    entry.rule = entry.is_strict ? reserve_rule(limit, config->regions) : entry.rule;
+    if (entry.is_strict) {
+        entry.rule = reserve_rule(limit, config->regions);
+    }
     return entry;
 }
 
@@ -101,7 +105,9 @@ static struct hr_ledger_entry open_entry(struct hr_ledger *ledger, const struct 
         domain->first = account;
         if (hr_ledger_has_bill(ledger, limit->limit)) {
             account->bill = calloc(1, sizeof(*account->bill));
-            ledger->err = account->bill == NULL ? HR_E_MEMORY : ledger->err;
+            if (account->bill == NULL) {
+                ledger->err = HR_E_MEMORY;
+            }
         }
     }
     hr_assert(account->limit == touch->limit);
@@ -163,8 +169,9 @@ static void charge_possibly(const struct hr_ledger_entry *entry)
     bool is_late =
         hr_domain_is_disturbed(entry->domain) || (is_in_outage(entry) && hr_ledger_limit_reserves(entry->limit));
     entry->account->unsettled += is_late ? entry->touch->cost : 0;
-    entry->account->debited_at =
-        entry->query->adjusts == HR_ADJUST_CHARGE ? entry->query->at : entry->account->debited_at;
+    if (entry->query->adjusts == HR_ADJUST_CHARGE) {
+        entry->account->debited_at = entry->query->at;
+    }
     if (!is_late || (entry->query->adjusts == HR_ADJUST_CHARGE && hr_entry_is_bucket(entry))) {
         raise_most(entry, HR_NO_LEASE);
     }
@@ -239,7 +246,9 @@ static void charge(const struct hr_ledger_entry *entry, const struct hr_response
         account->waited_until = hr_max(account->waited_until, query->at + told->delay_ms * HR_NS_PER_MS);
     }
     hr_bill_charge(entry->ledger, account, query, entry->touch->cost, true);
-    account->debited_at = is_debit ? query->at : account->debited_at;
+    if (is_debit) {
+        account->debited_at = query->at;
+    }
     if (!told->degraded) {
         charge_least(entry, lease, window_end);
     }
@@ -415,7 +424,9 @@ static void note_credit(const struct hr_ledger_entry *entry, enum hr_loose_event
         if (hr_model_is_first_use(entry->rule)) {
             hr_first_use_note_credit(entry);
         }
-        account->overlap = account->credits++ == 0 ? 0 : account->overlap;
+        if (account->credits++ == 0) {
+            account->overlap = 0;
+        }
         return;
     }
     hr_assert(account->credits > 0);

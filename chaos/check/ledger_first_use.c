@@ -89,7 +89,9 @@ static struct ends ends_of(const struct hr_ledger_entry *entry)
     struct ends ends = {entry->times.least_early, hr_first_use_latest_end(entry->account, entry->rule, entry->times)};
     if (is_after_window(entry)) {
         hr_ns asked_from = window->has_next ? hr_min(window->next_from, window->busy_since) : window->busy_since;
-        asked_from = hr_domain_is_disturbed(entry->domain) ? 0 : asked_from; /* a charge may come late */
+        if (hr_domain_is_disturbed(entry->domain)) {
+            asked_from = 0; /* a charge may come late */
+        }
         ends.early = hr_max(ends.early, hr_max(window->open_until, asked_from) + period_of(entry));
     } else if (entry->times.most_early >= window->known_from) {
         ends.early = hr_max(ends.early, window->early);

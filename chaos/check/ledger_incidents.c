@@ -26,7 +26,9 @@ static void *grow(struct hr_ledger *ledger, void *all, uint32_t count, size_t by
 {
     const bool is_full = (count & (count - 1)) == 0; /* the room is a power of two */
     void *grown = is_full ? reallocarray(all, hr_max(2 * (size_t)count, (size_t)1), bytes) : all;
-    ledger->err = grown == NULL ? HR_E_MEMORY : ledger->err;
+    if (grown == NULL) {
+        ledger->err = HR_E_MEMORY;
+    }
     return grown;
 }
 

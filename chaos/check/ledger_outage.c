@@ -332,7 +332,9 @@ static void settle_most(struct hr_ledger *ledger, const struct hr_outage *outage
     if (hr_algorithm_is_bucket(rule->algorithm)) {
         uint64_t refilled = hr_rule_refill(rule, (at - outage->began_at) / HR_NS_PER_MS) + 1;
         units += hr_min(account->duplicates - duplicates, refilled);
-        units = ledger->limits[account->limit].limit->count_denied ? units : hr_min(units, 2 * rule->capacity);
+        if (!ledger->limits[account->limit].limit->count_denied) {
+            units = hr_min(units, 2 * rule->capacity);
+        }
     } else if (is_renewed) {
         hr_spending_clear(&account->most);
     } else if (outage->has_moved && rule->algorithm == HR_SLIDING_LOG) {
@@ -351,8 +353,12 @@ static void end_outage(struct hr_ledger *ledger, struct hr_ledger_domain *domain
         if (domain->outage.has_failed_over) {
             hr_spending_clear(&account->shown);
         }
-        account->credited_until = account->credited_until == HR_LEDGER_OUTAGE_END ? at : account->credited_until;
-        account->emptied_until = account->emptied_until == HR_LEDGER_OUTAGE_END ? at : account->emptied_until;
+        if (account->credited_until == HR_LEDGER_OUTAGE_END) {
+            account->credited_until = at;
+        }
+        if (account->emptied_until == HR_LEDGER_OUTAGE_END) {
+            account->emptied_until = at;
+        }
         bool is_first_use = hr_model_is_first_use(&ledger->limits[account->limit].rule);
         if (is_first_use) {
             hr_first_use_follow(ledger, &domain->outage, account, at);
@@ -364,6 +370,19 @@ static void end_outage(struct hr_ledger *ledger, struct hr_ledger_domain *domain
         }
     }
     domain->outage = (struct hr_outage){0};
+}
+
+static void note_move(struct hr_ledger_domain *domain, hr_ns at)
+{
+    struct hr_outage *outage = &domain->outage;
+    if (!outage->has_moved) {
+        outage->moved_from = at;
+    }
+    outage->has_moved = true;
+    outage->moved_until = domain->moved_at = at;
+    if (domain->moving_since == 0) {
+        domain->moving_since = at + 1;
+    }
 }
 
 void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_ledger_condition *condition, hr_ns at)
@@ -384,7 +403,9 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     if (is_uncopied && !outage->was_uncopied) {
         undo_credits(domain, 0, domain->copied_count);
     }
-    outage->trouble = trouble > outage->trouble ? trouble : outage->trouble;
+    if (trouble > outage->trouble) {
+        outage->trouble = trouble;
+    }
     outage->was_uncopied |= is_uncopied;
     outage->was_wiped = is_wiped;
     outage->is_stopped = condition->is_stopped;
@@ -401,16 +422,17 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
     }
     domain->has_forfeited |= outage->was_uncopied && (outage->was_wiped || outage->was_restored);
     domain->marks = *marks;
-    domain->troubled_at = trouble != HR_LEDGER_CALM ? at : domain->troubled_at;
-    domain->apart_at = condition->may_be_apart || hr_domain_is_disturbed(domain) ? at : domain->apart_at;
+    if (trouble != HR_LEDGER_CALM) {
+        domain->troubled_at = at;
+    }
+    if (condition->may_be_apart || hr_domain_is_disturbed(domain)) {
+        domain->apart_at = at;
+    }
     if (domain->moving_since != 0 && at - domain->moving_since >= MOVE_NS) {
         delay_most(ledger, domain, at);
     }
     if (has_moved) {
-        outage->moved_from = outage->has_moved ? outage->moved_from : at;
-        outage->has_moved = true;
-        outage->moved_until = domain->moved_at = at;
-        domain->moving_since = domain->moving_since != 0 ? domain->moving_since : at + 1;
+        note_move(domain, at);
     }
     if (has_failed_over) {
         note_failover(ledger, domain);

@@ -181,7 +181,9 @@ static void advance_possible(const struct hr_loose_checker *loose, struct counte
 
 static void keep_error(struct hr_loose_checker *loose, enum hr_err err)
 {
-    loose->err = loose->err != HR_OK ? loose->err : err;
+    if (loose->err == HR_OK) {
+        loose->err = err;
+    }
 }
 
 static void charge_possible(struct hr_loose_checker *loose, struct counter *counter, uint64_t cost)
@@ -225,7 +227,9 @@ static void add_usage(struct hr_loose_checker *loose, const struct usage *usage)
     }
     loose->newest = added;
     for (enum age age = 0; age < AGE_COUNT; age++) {
-        loose->oldest[age] = loose->oldest[age] != NULL ? loose->oldest[age] : added;
+        if (loose->oldest[age] == NULL) {
+            loose->oldest[age] = added;
+        }
         counter->recent[age].certain[usage->region] += usage->certain;
         counter->recent[age].possible += usage->possible;
         counter->recent[age].held += usage->held;
@@ -334,7 +338,9 @@ static void follow_weights(struct hr_loose_checker *loose)
     uint64_t factor = loose->condition.links == HR_LOOSE_CONNECTED ? 1 : loose->factor;
     for (uint32_t i = 0; i < loose->regions && !loose->condition.is_in_contact; i++) {
         uint32_t weight = loose->condition.weights[i];
-        factor = weight > 0 ? hr_max(factor, (total_weight(loose) + weight - 1) / weight) : factor;
+        if (weight > 0) {
+            factor = hr_max(factor, (total_weight(loose) + weight - 1) / weight);
+        }
     }
     for (uint32_t i = 0; factor > loose->factor && i < loose->counter_count; i++) {
         struct counter *counter = &loose->counters[i];
@@ -573,7 +579,9 @@ static void note_decision(struct hr_loose_checker *loose, const struct hr_bounds
     } else {
         usage.held = cost;
     }
-    counter->debited_until = query->adjusts == HR_ADJUST_CHARGE ? query->at + 1 : counter->debited_until;
+    if (query->adjusts == HR_ADJUST_CHARGE) {
+        counter->debited_until = query->at + 1;
+    }
     if (decision->allowed && !decision->degraded && advance_certain(loose, counter, query->sent)) {
         check_prompt(loose, query, counter, cost);
         check_bounded(loose, query, counter, cost);

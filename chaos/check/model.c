@@ -109,7 +109,9 @@ static void enter_window(struct hr_model *model, int64_t index)
  */
 static void leave_window(struct hr_model *model, hr_ns now)
 {
-    model->first_use.used = now < model->first_use.end ? model->first_use.used : 0;
+    if (now >= model->first_use.end) {
+        model->first_use.used = 0;
+    }
     model->first_use.is_vague &= now < model->settled_from;
 }
 
@@ -149,7 +151,7 @@ void hr_model_loosen(struct hr_model *model, const struct hr_rule *rule, struct 
         return;
     }
     int64_t number = hr_model_period_at(rule, latest.ns / HR_NS_PER_S).number;
-    model->quota.last = number > model->quota.last ? number : model->quota.last;
+    model->quota.last = hr_max(model->quota.last, number);
 }
 
 /* Of all periods that it may stand in. */
@@ -181,7 +183,9 @@ void hr_model_doubt(struct hr_model *model, const struct hr_rule *rule, struct h
     const struct hr_u128 full = hr_u128_mul(rule->capacity + 1, rule->period_ns); /* a part of a unit is rounded up */
     switch (form_of(rule)) {
     case BUCKET:
-        model->bucket.worst = hr_u128_le(model->bucket.worst, full) ? full : model->bucket.worst;
+        if (hr_u128_le(model->bucket.worst, full)) {
+            model->bucket.worst = full;
+        }
         break;
     case FIXED:
         model->settled_from = model->window.index + 1;

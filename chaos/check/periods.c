@@ -10,7 +10,9 @@ static bool is_weekly(const struct hr_rule *rule)
 
 struct hr_rule hr_model_rule(const struct hr_limit *limit, struct hr_rule rule)
 {
-    rule.min_retries = is_weekly(&rule) ? limit->anchor_day : rule.min_retries;
+    if (is_weekly(&rule)) {
+        rule.min_retries = limit->anchor_day;
+    }
     return rule;
 }
 

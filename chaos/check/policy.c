@@ -105,7 +105,9 @@ void hr_policy_checker_begin_reset(struct hr_policy_checker *policy, const struc
     for (uint32_t i = 0; i < shape->touch_count; i++) {
         struct history *history = &policy->histories[shape->touches[i].counter];
         history->is_cleared = false;
-        history->cleared_requests = history->resets++ == 0 ? history->answered : history->cleared_requests;
+        if (history->resets++ == 0) {
+            history->cleared_requests = history->answered;
+        }
         for (uint32_t domain = 0; domain < policy->config.domains; domain++) {
             *block_of(policy, domain, shape->touches[i].counter) = (struct block){0};
         }

@@ -76,7 +76,9 @@ static struct account *open_account(struct hr_reserved *reserved, const struct h
         hr_checker_skip(reserved->config.checker, HR_CHECK_SPENT);
         return NULL;
     }
-    account->admitted = end == account->period_end ? account->admitted : 0;
+    if (end != account->period_end) {
+        account->admitted = 0;
+    }
     account->period_end = end;
     return account;
 }

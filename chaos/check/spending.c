@@ -57,7 +57,9 @@ void hr_spending_owe_at_least(struct hr_spending *spending, const struct hr_rule
     const struct hr_u128 debt = hr_u128_mul(units, rule->period_ns);
     hr_assert(hr_algorithm_is_bucket(rule->algorithm));
     drain(spending, rule, at);
-    spending->debt = hr_u128_le(spending->debt, debt) ? debt : spending->debt;
+    if (hr_u128_le(spending->debt, debt)) {
+        spending->debt = debt;
+    }
 }
 
 void hr_spending_owe_at_most(struct hr_spending *spending, const struct hr_rule *rule, hr_ns at, uint64_t units)
@@ -65,7 +67,9 @@ void hr_spending_owe_at_most(struct hr_spending *spending, const struct hr_rule 
     const struct hr_u128 debt = hr_u128_mul(units, rule->period_ns);
     hr_assert(hr_algorithm_is_bucket(rule->algorithm));
     drain(spending, rule, at);
-    spending->debt = hr_u128_le(debt, spending->debt) ? debt : spending->debt;
+    if (hr_u128_le(debt, spending->debt)) {
+        spending->debt = debt;
+    }
 }
 
 /* --- lists --- */
@@ -97,8 +101,12 @@ static uint32_t first_after(const struct hr_spending *spending, hr_ns at)
     uint32_t low = 0, high = spending->count;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        low = spending->entries[middle].end <= at ? middle + 1 : low;
-        high = spending->entries[middle].end <= at ? high : middle;
+        if (spending->entries[middle].end <= at) {
+            low = middle + 1;
+        }
+        if (spending->entries[middle].end > at) {
+            high = middle;
+        }
     }
     return low;
 }

@@ -62,9 +62,9 @@ static enum hr_err set_faults(struct program *program)
         for (uint32_t other = 0; other < links->region_count && err == HR_OK; other++) {
             struct in_addr from = links->regions[other].at;
             err = hr_proxy_set_from(program->proxies[i], from, HR_PROXY_OUT, fault_between(links, other, own));
-            err = err != HR_OK
-                      ? err
-                      : hr_proxy_set_from(program->proxies[i], from, HR_PROXY_BACK, fault_between(links, own, other));
+            if (err == HR_OK) {
+                err = hr_proxy_set_from(program->proxies[i], from, HR_PROXY_BACK, fault_between(links, own, other));
+            }
         }
     }
     return err;

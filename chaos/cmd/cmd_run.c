@@ -152,7 +152,9 @@ static int run(const char *name, const struct options *options)
     run.limits = limits;
     bool is_ready = limits != NULL && make_traffic(&run, &options->shared, &traffic, &problem);
     int status = is_ready ? hr_run(&run) : hr_cmd_fail(&problem);
-    status = run.check_count > 0 ? tell(&run, &options->shared, status) : status;
+    if (run.check_count > 0) {
+        status = tell(&run, &options->shared, status);
+    }
     hr_run_load_free(run.load);
     hr_comparisons_deinit(&run.central.results);
     hr_traffic_deinit(&traffic);
@@ -183,7 +185,9 @@ int hr_chaos_run(int argc, char **argv)
     };
     const struct hr_operands operands = hr_chaos_parse(argc, argv, &help, table, &options.shared);
     const char *name = operands.count > 0 ? operands.at[0] : options.shared.limits_path != NULL ? "partition" : NULL;
-    options.shared.lasts_ns = options.seconds > 0 ? options.seconds * HR_NS_PER_S : options.shared.lasts_ns;
+    if (options.seconds > 0) {
+        options.shared.lasts_ns = options.seconds * HR_NS_PER_S;
+    }
     if (operands.count > 1 || name == NULL) {
         return hr_cmd_usage("run takes one SCENARIO");
     }

@@ -168,7 +168,9 @@ static int complete(struct wishes *wishes)
     if (wishes->workload == FITTED && wishes->keys != 0) {
         return hr_cmd_usage("the fitted workload chooses its own keys: leave out --keys");
     }
-    shared->lasts_ns = shared->lasts_ns != 0 ? shared->lasts_ns : LASTS_DEFAULT_NS;
+    if (shared->lasts_ns == 0) {
+        shared->lasts_ns = LASTS_DEFAULT_NS;
+    }
     if (shared->lasts_ns < HR_SIM_NS_MIN) {
         return hr_cmd_usage("--lasts must be a time from 20s to 366d");
     }

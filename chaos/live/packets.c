@@ -283,7 +283,9 @@ bool hr_packets_set(struct hr_packets *packets, const struct hr_local_links *lin
     (void)pthread_mutex_lock(&packets->lock);
     packets->faults = *links;
     for (uint32_t region = 0; region < links->region_count; region++) {
-        packets->dead_ports[region] = links->regions[region].has_dead_flow ? packets->dead_ports[region] : 0;
+        if (!links->regions[region].has_dead_flow) {
+            packets->dead_ports[region] = 0;
+        }
     }
     (void)pthread_mutex_unlock(&packets->lock);
     if (packets->has_netem && !run_batch(packets, "tc -batch -", write_netem)) {

@@ -322,7 +322,9 @@ static void pump(struct pair *pair, enum hr_proxy_direction direction)
            flow->first->due_ms <= now) {
         struct piece *piece = flow->first;
         flow->first = piece->next;
-        flow->end = flow->first == NULL ? &flow->first : flow->end;
+        if (flow->first == NULL) {
+            flow->end = &flow->first;
+        }
         send_piece(pair, piece);
     }
     set_timer(pair);

@@ -250,7 +250,9 @@ static int strike(struct hr_run *run, const struct hr_strike_plan *plan)
         *node = find_node(run, fault->subject);
         bool is_running =
             *node < run->local.plan.node_count && run->local.nodes[*node].pid > 0 && !run->local.nodes[*node].is_ending;
-        *node = is_running ? *node : run->local.plan.node_count;
+        if (!is_running) {
+            *node = run->local.plan.node_count;
+        }
         run->struck[plan->strike].at = hr_run_load_elapsed(run->load);
     }
     if (*node == run->local.plan.node_count) {
@@ -286,12 +288,24 @@ static int prepare(struct hr_run *run)
     int status = hr_run_net_open(run); /* before ports are looked for, which are free in that network */
     run->local.plan.has_links = !run->net.is_own;
     run->local.plan.has_chaos = true;
-    status = status == HR_EXIT_DONE ? hr_local_find_programs(&run->local) : status;
-    status = status == HR_EXIT_DONE ? hr_local_make_folder(&run->local, run->folder) : status;
-    status = status == HR_EXIT_DONE ? write_limits(run) : status;
-    status = status == HR_EXIT_DONE ? hr_local_write_files(&run->local, run->scenario.delay) : status;
-    status = status == HR_EXIT_DONE ? hr_run_gossip_open(run) : status;
-    status = status == HR_EXIT_DONE ? hr_run_clock_open(run) : status;
+    if (status == HR_EXIT_DONE) {
+        status = hr_local_find_programs(&run->local);
+    }
+    if (status == HR_EXIT_DONE) {
+        status = hr_local_make_folder(&run->local, run->folder);
+    }
+    if (status == HR_EXIT_DONE) {
+        status = write_limits(run);
+    }
+    if (status == HR_EXIT_DONE) {
+        status = hr_local_write_files(&run->local, run->scenario.delay);
+    }
+    if (status == HR_EXIT_DONE) {
+        status = hr_run_gossip_open(run);
+    }
+    if (status == HR_EXIT_DONE) {
+        status = hr_run_clock_open(run);
+    }
     return status == HR_EXIT_DONE ? hr_run_disks_open(run) : status;
 }
 
@@ -381,7 +395,9 @@ static int run_loaded(struct hr_run *run)
         return hr_cmd_fail(&problem);
     }
     int status = strike_all(run);
-    status = status == HR_EXIT_DONE ? wait_until_healed(run) : status;
+    if (status == HR_EXIT_DONE) {
+        status = wait_until_healed(run);
+    }
     hr_run_load_stop(run->load);
     for (enum hr_phase time = 0; time < HR_PHASE_COUNT; time++) {
         run->latency[time] = *hr_run_load_latency(run->load, time);

@@ -68,7 +68,9 @@ int hr_run_disks_open(struct hr_run *run)
 {
     int status = watch_syncs(run);
     for (uint32_t i = 0; i < run->local.plan.node_count && status == HR_EXIT_DONE; i++) {
-        status = may_be_filled(run, i) ? mount_one(run, i) : status;
+        if (may_be_filled(run, i)) {
+            status = mount_one(run, i);
+        }
     }
     return status;
 }

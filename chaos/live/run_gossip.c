@@ -36,7 +36,9 @@ static int write_hosts(struct hr_run *run)
     for (uint32_t i = 0; out != NULL && i < run->local.plan.node_count; i++) {
         const struct hr_local_node *node = &run->local.plan.nodes[i];
         struct hr_run_name *name = &run->names[i];
-        name->address = name->is_stale ? name->address : node->gossip;
+        if (!name->is_stale) {
+            name->address = node->gossip;
+        }
         (void)fprintf(out, "%-15s %s.test\n", name->is_silent ? "#" : name->address.host, node->name);
     }
     return close_file(out, path);
@@ -91,7 +93,9 @@ static int enter_namespaces(const struct hr_run *run)
         return HR_EXIT_UNREACHABLE;
     }
     int status = cover(run, "/etc/resolv.conf", "nameserver 127.0.0.1\n");
-    status = status == HR_EXIT_DONE ? cover(run, "/etc/nsswitch.conf", "hosts: files dns\n") : status;
+    if (status == HR_EXIT_DONE) {
+        status = cover(run, "/etc/nsswitch.conf", "hosts: files dns\n");
+    }
     return status == HR_EXIT_DONE ? cover(run, "/etc/hosts", "") : status;
 }
 
@@ -162,7 +166,9 @@ static int strike_move(struct hr_run *run, uint32_t node, bool is_over)
     (void)snprintf(moved->gossip.host, sizeof(moved->gossip.host), "127.0.%u.%u", moved->region + 1,
                    2 + run->names[node].moves++ % 250);
     int status = write_node_file(run, node);
-    status = status == HR_EXIT_DONE ? write_hosts(run) : status;
+    if (status == HR_EXIT_DONE) {
+        status = write_hosts(run);
+    }
     return status == HR_EXIT_DONE ? hr_local_start_node(&run->local, node) : status;
 }
 

@@ -42,7 +42,9 @@ static hr_ns begin_pauses(struct hr_run *run, hr_ns now)
                 pause_node(run, starve);
             }
         }
-        due = starve->has_next ? hr_min(due, starve->next.from) : due;
+        if (starve->has_next) {
+            due = hr_min(due, starve->next.from);
+        }
     }
     return due;
 }

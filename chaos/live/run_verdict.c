@@ -48,7 +48,9 @@ static hr_ns end_of_answers(const struct hr_run *run)
     hr_ns all = hr_run_load_slot_count(run->load) * HR_RUN_SLOT_NS;
     for (hr_ns at = end; at < all; at += HR_RUN_SLOT_NS) {
         const struct hr_run_slot slot = count(run, run->local.plan.region_count, at, at + HR_RUN_SLOT_NS);
-        end = slot.admitted + slot.denied + slot.errors > 0 ? at + HR_RUN_SLOT_NS : end;
+        if (slot.admitted + slot.denied + slot.errors > 0) {
+            end = at + HR_RUN_SLOT_NS;
+        }
     }
     return end;
 }
@@ -172,7 +174,7 @@ static int64_t greatest_burst(const struct hr_run *run)
         due += slot.due_admitted;
         answered += slot.admitted;
         ahead = answered - (int64_t)(minted(run, to) + allowance(run, to + STRIKES_NS));
-        greatest = ahead - lowest > greatest ? ahead - lowest : greatest;
+        greatest = hr_max(greatest, ahead - lowest);
     }
     return greatest;
 }

@@ -230,7 +230,9 @@ static bool replace_cluster(const struct reader *r)
     if (r->cluster.regions[0] != '\0') {
         (void)snprintf(r->scenario->regions, sizeof(r->scenario->regions), "%s", r->cluster.regions);
     }
-    r->scenario->nodes_each = r->cluster.nodes_each > 0 ? (uint32_t)r->cluster.nodes_each : r->scenario->nodes_each;
+    if (r->cluster.nodes_each > 0) {
+        r->scenario->nodes_each = (uint32_t)r->cluster.nodes_each;
+    }
     return hr_local_plan_init(&plan, r->scenario->regions, r->scenario->nodes_each, r->problem);
 }
 
@@ -405,7 +407,9 @@ static bool read_deed(const struct reader *r, hr_doc_node map, const hr_doc_node
 {
     uint32_t count = 0;
     for (enum hr_deed deed = HR_DEED_CUT; deed <= HR_DEED_CLOCK; deed++) {
-        fault->deed = values[deed] != 0 ? deed : fault->deed;
+        if (values[deed] != 0) {
+            fault->deed = deed;
+        }
         count += values[deed] != 0;
     }
     if (count != 1) {
@@ -598,7 +602,9 @@ void hr_scenario_scale(struct hr_scenario *scenario, hr_ns lasts)
         struct hr_fault_plan *fault = &scenario->faults[i];
         fault->at = scaled(fault->at, scenario->lasts, lasts);
         fault->until = scaled(fault->until, scenario->lasts, lasts);
-        fault->lasts = fault->every > 0 ? fault->lasts : scaled(fault->lasts, scenario->lasts, lasts);
+        if (fault->every <= 0) {
+            fault->lasts = scaled(fault->lasts, scenario->lasts, lasts);
+        }
     }
     scenario->lasts = lasts;
 }

@@ -28,8 +28,12 @@ enum hr_err hr_traffic_add_check(struct hr_traffic *traffic, const struct hr_req
     if (!hr_packer_fits(&packer) || request->attribute_count == HR_ATTRIBUTES_MAX) { /* the central limiter adds one */
         return HR_E_RANGE;
     }
-    traffic->index = traffic->index != NULL ? traffic->index : calloc(INDEX_SLOTS, sizeof(*traffic->index));
-    traffic->checks = traffic->checks != NULL ? traffic->checks : calloc(HR_TRAFFIC_CHECKS_MAX, sizeof(struct hr_span));
+    if (traffic->index == NULL) {
+        traffic->index = calloc(INDEX_SLOTS, sizeof(*traffic->index));
+    }
+    if (traffic->checks == NULL) {
+        traffic->checks = calloc(HR_TRAFFIC_CHECKS_MAX, sizeof(struct hr_span));
+    }
     if (traffic->index == NULL || traffic->checks == NULL) {
         return HR_E_MEMORY;
     }
@@ -53,7 +57,9 @@ enum hr_err hr_traffic_add_check(struct hr_traffic *traffic, const struct hr_req
 /* The array is allocated at its full size, of which only the used pages become real. */
 enum hr_err hr_traffic_add_stream(struct hr_traffic *traffic, struct hr_stream stream)
 {
-    traffic->streams = traffic->streams != NULL ? traffic->streams : malloc(HR_TRAFFIC_STREAMS_MAX * sizeof(stream));
+    if (traffic->streams == NULL) {
+        traffic->streams = malloc(HR_TRAFFIC_STREAMS_MAX * sizeof(stream));
+    }
     if (traffic->streams == NULL || traffic->stream_count == HR_TRAFFIC_STREAMS_MAX) {
         return traffic->streams == NULL ? HR_E_MEMORY : HR_E_TOO_MANY;
     }
@@ -64,7 +70,9 @@ enum hr_err hr_traffic_add_stream(struct hr_traffic *traffic, struct hr_stream s
 static void plan_stream(struct hr_player *player, uint32_t region, uint32_t stream, hr_ns at)
 {
     enum hr_err err = hr_queue_put(&player->queues[region], (struct hr_sim_event){.at = at, .who = stream});
-    player->err = player->err != HR_OK ? player->err : err;
+    if (player->err == HR_OK) {
+        player->err = err;
+    }
 }
 
 void hr_player_init(struct hr_player *player, const struct hr_traffic *traffic, uint32_t regions, hr_ns from)

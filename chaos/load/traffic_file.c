@@ -90,7 +90,9 @@ static bool add_op(struct reader *reader, const struct hr_op *op)
         traffic->other_lines++;
         return true;
     }
-    reader->first_us = traffic->stream_count == 0 ? op->at_us : reader->first_us;
+    if (traffic->stream_count == 0) {
+        reader->first_us = op->at_us;
+    }
     reader->latest_us = hr_max(op->at_us, reader->latest_us);
     hr_ns at = (reader->latest_us - reader->first_us) * HR_NS_PER_US;
     reader->fills_run |= traffic->unsent_lines == 0 && at >= reader->plan->lasts;
@@ -176,7 +178,8 @@ bool hr_traffic_read(struct hr_traffic *traffic, const struct hr_traffic_plan *p
     bool is_good = reader->input != NULL && read_ops(reader) &&
                    (traffic->stream_count > 0 || hr_problem_set(ret_problem, path, "there is no check to send")) &&
                    finish(reader);
-    for (uint32_t i = 0, count = is_good ? hr_input_warnings(reader->input, warnings) : 0; i < count; i++) {
+    uint32_t warning_count = is_good ? hr_input_warnings(reader->input, warnings) : 0;
+    for (uint32_t i = 0; i < warning_count; i++) {
         (void)hr_cmd_fail(&warnings[i]); /* prints it; the exit status stays */
     }
     hr_input_close(reader->input);

@@ -71,7 +71,9 @@ static enum hr_err add_group(struct fitter *fitter, const struct hr_limit *limit
         struct hr_request request = hr_sample_request(&fitter->sample, limit, override);
         key->has_amount =
             limit->amount_from.bytes > 0 && override == 0 && (limit->denies_all || i / ABUSER_ONE_IN % 2 == 1);
-        request = key->has_amount ? hr_sample_add_amount(&fitter->sample, limit) : request;
+        if (key->has_amount) {
+            request = hr_sample_add_amount(&fitter->sample, limit);
+        }
         request.limits = &limit->name;
         request.limit_count = i % ABUSER_ONE_IN == 0;
         key->variant = variant;
@@ -119,7 +121,10 @@ static void count_sharers(struct fitter *fitter)
 {
     for (const struct key *key = fitter->keys; key < fitter->keys + fitter->key_count; key++) {
         const struct hr_shape *shape = &fitter->space->shapes[key->check];
-        for (uint32_t i = 0, count = find_target(fitter, key) != NULL ? count_touches(shape) : 0; i < count; i++) {
+        if (find_target(fitter, key) == NULL) {
+            continue;
+        }
+        for (uint32_t i = 0, count = count_touches(shape); i < count; i++) {
             fitter->sharers[shape->touches[i].counter]++;
         }
     }
@@ -174,7 +179,9 @@ static hr_ns full_interval(const struct fitter *fitter, const struct key *key, u
     }
     for (uint32_t i = 0; i < count_touches(shape); i++) {
         hr_ns needed = interval_for(fitter, &shape->touches[i], &shape->touches[i] == target);
-        interval = needed > interval && !is_in_shadow(fitter, &shape->touches[i]) ? needed : interval;
+        if (needed > interval && !is_in_shadow(fitter, &shape->touches[i])) {
+            interval = needed;
+        }
     }
     return interval;
 }

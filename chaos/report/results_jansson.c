@@ -72,7 +72,9 @@ static bool add_invariants(struct hr_results *results, const json_t *invariants,
             return false;
         }
         results->violated[check] += violated;
-        *ret_first = violated > 0 && check < *ret_first ? check : *ret_first;
+        if (violated > 0 && check < *ret_first) {
+            *ret_first = check;
+        }
     }
     return json_is_array(invariants);
 }

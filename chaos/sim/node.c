@@ -340,9 +340,15 @@ enum hr_err hr_sim_node_start(struct hr_sim_node *node, struct hr_sim_disk *disk
     for (uint32_t i = 0; i < node->config.workers && err == HR_OK; i++) {
         err = make_core(node, i, &config, now);
     }
-    err = err != HR_OK ? err : restore(node, disk, now);
-    err = err != HR_OK ? err : drop_caps(node, disk, now);
-    err = err != HR_OK ? err : save_run(node, disk, now.steady);
+    if (err == HR_OK) {
+        err = restore(node, disk, now);
+    }
+    if (err == HR_OK) {
+        err = drop_caps(node, disk, now);
+    }
+    if (err == HR_OK) {
+        err = save_run(node, disk, now.steady);
+    }
     if (err != HR_OK) {
         hr_sim_node_stop(node);
     }

@@ -226,9 +226,11 @@ static struct swarm draw_swarm(const struct hr_schedule_wish *wish)
     for (uint32_t i = 0; i < HR_BASIC_KINDS; i++) {
         swarm.strikes |= hr_rng_chance(&swarm.rng, 1, 2) ? wish->strikes & HR_STRIKE_BIT(i) : 0;
     }
-    swarm.strikes = swarm.strikes == 0 ? wish->strikes & HR_BASIC_MASK : swarm.strikes;
+    if (swarm.strikes == 0) {
+        swarm.strikes = wish->strikes & HR_BASIC_MASK;
+    }
     hr_ns gap_max = (wish->until - wish->from) / STRIKES_MIN;
-    gap_max = gap_max < GAP_MIN_NS ? GAP_MIN_NS : gap_max > GAP_MAX_NS ? GAP_MAX_NS : gap_max;
+    gap_max = hr_min(hr_max(gap_max, GAP_MIN_NS), GAP_MAX_NS);
     swarm.gap = hr_random_between(&swarm.rng, GAP_MIN_NS, gap_max);
     swarm.lasts = hr_random_between(&swarm.rng, HR_NS_PER_S, 60 * HR_NS_PER_S);
     return swarm;
@@ -485,8 +487,12 @@ enum hr_err hr_schedule_draw(struct hr_schedule *schedule, const struct hr_sched
             err = hr_schedule_add(schedule, &striking);
         }
     }
-    err = err != HR_OK ? err : draw_incidents(schedule, wish);
-    err = err != HR_OK ? err : draw_starves(schedule, wish);
+    if (err == HR_OK) {
+        err = draw_incidents(schedule, wish);
+    }
+    if (err == HR_OK) {
+        err = draw_starves(schedule, wish);
+    }
     return err == HR_E_TOO_MANY ? HR_OK : err;
 }
 

@@ -33,7 +33,9 @@ static bool still_fails(struct shrinking *shrinking, const struct hr_schedule *s
         return false;
     }
     bool fails = outcome.first == shrinking->check;
-    *ret_at = fails ? outcome.verdicts[shrinking->check].first_at : *ret_at;
+    if (fails) {
+        *ret_at = outcome.verdicts[shrinking->check].first_at;
+    }
     hr_sim_outcome_deinit(&outcome);
     return fails;
 }

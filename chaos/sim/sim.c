@@ -44,7 +44,9 @@ void hr_sim_put(struct hr_sim *sim, hr_ns at, enum hr_sim_kind kind, uint32_t wh
 {
     struct hr_queue *queue = kind == HR_SIM_ASK ? &sim->asks_later : &sim->queue;
     enum hr_err err = hr_queue_put(queue, (struct hr_sim_event){.at = at, .kind = kind, .who = who, .what = what});
-    sim->err = sim->err != HR_OK ? sim->err : err;
+    if (sim->err == HR_OK) {
+        sim->err = err;
+    }
 }
 
 /* --- nodes --- */
@@ -74,7 +76,9 @@ static void plan_turn(struct hr_sim *sim, struct hr_sim_member *member, hr_ns de
     }
     member->planned_for = deadline;
     hr_ns at = hr_sim_clock_when(&member->clock, deadline);
-    at = at > sim->at ? at : sim->at + HR_NS_PER_MS;
+    if (at <= sim->at) {
+        at = sim->at + HR_NS_PER_MS;
+    }
     if (at < member->turn_at) {
         member->turn_at = at;
         hr_sim_put(sim, at, HR_SIM_TURN, (uint32_t)(member - sim->members), 0);
@@ -175,7 +179,9 @@ static bool save(struct hr_sim *sim, uint32_t node, struct hr_now now)
         hr_sim_node_persisted(&member->node, result.ticket, result.err, now);
     }
     enum hr_err err = hr_sim_node_drain(&member->node, &member->disk, member->stop != HR_SIM_SAVING, now);
-    sim->err = sim->err != HR_OK ? sim->err : err;
+    if (sim->err == HR_OK) {
+        sim->err = err;
+    }
     member->stop = HR_SIM_SAVING;
     return true;
 }
@@ -336,7 +342,9 @@ void hr_sim_start(struct hr_sim *sim, uint32_t node)
     struct hr_sim_member *member = &sim->members[node];
     enum hr_err err = sim->ops != NULL ? hr_sim_limits_start(sim, member)
                                        : hr_sim_node_start(&member->node, &member->disk, hr_sim_now(sim, member));
-    err = err != HR_OK ? err : hr_sim_restore_map_entries(sim, node);
+    if (err == HR_OK) {
+        err = hr_sim_restore_map_entries(sim, node);
+    }
     if (err != HR_OK) {
         sim->err = err;
         return;
@@ -555,14 +563,28 @@ static enum hr_err init(struct hr_sim *sim, struct hr_problem *problem)
     init_members(sim);
     name_members(sim);
     enum hr_err err = init_timelines(sim);
-    err = err != HR_OK ? err : hr_sim_loose_init(sim);
-    err = err != HR_OK ? err : hr_sim_hot_init(sim);
-    err = err != HR_OK ? err : hr_sim_ledger_init(sim);
-    err = err != HR_OK ? err : hr_sim_clients_init(sim);
-    err = err != HR_OK || options->traffic == NULL ? err : start_traffic(sim);
-    err = err != HR_OK ? err : hr_sim_overrides_init(sim);
+    if (err == HR_OK) {
+        err = hr_sim_loose_init(sim);
+    }
+    if (err == HR_OK) {
+        err = hr_sim_hot_init(sim);
+    }
+    if (err == HR_OK) {
+        err = hr_sim_ledger_init(sim);
+    }
+    if (err == HR_OK) {
+        err = hr_sim_clients_init(sim);
+    }
+    if (err == HR_OK && options->traffic != NULL) {
+        err = start_traffic(sim);
+    }
+    if (err == HR_OK) {
+        err = hr_sim_overrides_init(sim);
+    }
     bool needs_operator = options->has_operator || hr_schedule_has_wrong_limits(sim->schedule);
-    err = err != HR_OK || !needs_operator ? err : hr_sim_operator_init(sim);
+    if (err == HR_OK && needs_operator) {
+        err = hr_sim_operator_init(sim);
+    }
     return err != HR_OK ? err : hr_sim_faults_init(sim);
 }
 
@@ -816,7 +838,9 @@ static void finish(struct hr_sim *sim, bool stops_early)
     outcome->usage = *hr_ledger_tally(sim->ledger.book);
     outcome->first = hr_checker_first(sim->checker);
     memcpy(outcome->verdicts, hr_checker_verdicts(sim->checker), sizeof(outcome->verdicts));
-    sim->err = sim->err != HR_OK ? sim->err : hr_ledger_error(sim->ledger.book);
+    if (sim->err == HR_OK) {
+        sim->err = hr_ledger_error(sim->ledger.book);
+    }
 }
 
 static bool run_expanded(const struct hr_sim_options *options, const struct hr_schedule *schedule, bool stops_early,

@@ -112,7 +112,9 @@ void hr_sim_plan_adjustment(struct hr_sim *sim, const struct hr_sim_query *check
     const struct hr_shape *part = part_of(sim, check->shape, role);
     const struct hr_bounds_query query = hr_sim_query_of(sim, check);
     bool follows = role == RESET || sim->told.allowed == (role != WAITED);
-    sim->err = part == NULL ? HR_E_MEMORY : sim->err;
+    if (part == NULL) {
+        sim->err = HR_E_MEMORY;
+    }
     if (part == NULL || part->touch_count == 0 || !follows || query.has_other_limits) {
         return;
     }
@@ -186,7 +188,9 @@ void hr_sim_adjustment_params(const struct hr_sim *sim, const struct hr_sim_quer
     ret_params->cost = query.shape->cost;
     ret_params->settle = ask->settles;
     ret_params->age_ms = (uint64_t)(query.age_ns / HR_NS_PER_MS);
-    ret_params->max_wait_ms = ask->max_wait_ms > 0 ? ask->max_wait_ms : ret_params->max_wait_ms;
+    if (ask->max_wait_ms > 0) {
+        ret_params->max_wait_ms = ask->max_wait_ms;
+    }
     ret_params->present |= (ask->adjusts != HR_ADJUST_RESET ? HR_PARAM_BIT(HR_PARAM_COST) : 0) |
                            (ask->settles ? HR_PARAM_BIT(HR_PARAM_SETTLE) : 0) |
                            (ask->charged_at != 0 ? HR_PARAM_BIT(HR_PARAM_AGE_MS) : 0) |
@@ -207,13 +211,17 @@ static void note(struct hr_sim *sim, enum hr_loose_event event, const struct hr_
         hr_bounds_lose(sim->bounds, query);
     } else if (event == HR_LOOSE_DECIDED) {
         enum hr_err err = hr_bounds_answer(sim->bounds, query, &sim->told);
-        sim->err = sim->err != HR_OK ? sim->err : err;
+        if (sim->err == HR_OK) {
+            sim->err = err;
+        }
     }
 }
 
 static void book(struct hr_sim *sim, enum hr_loose_event event, struct hr_bounds_query query)
 {
-    query.adjusts = query.max_wait_ms > 0 ? HR_ADJUST_NONE : query.adjusts;
+    if (query.max_wait_ms > 0) {
+        query.adjusts = HR_ADJUST_NONE;
+    }
     if (sim->bounds != NULL) {
         hr_sim_note_hot(sim, &query);
     }
@@ -305,7 +313,9 @@ void hr_sim_end_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask, c
         const struct hr_decided decided = {ask->node, query.shape, hr_sim_now(sim, &sim->members[ask->node]), sim->at,
                                            sim->told.delay_ms};
         enum hr_err err = hr_checker_adjust(sim->checker, &decided, ask->adjusts);
-        sim->err = sim->err != HR_OK ? sim->err : err;
+        if (sim->err == HR_OK) {
+            sim->err = err;
+        }
     }
     if (is_answered) {
         follow_up(sim, ask, is_booked);

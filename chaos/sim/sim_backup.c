@@ -11,7 +11,9 @@ void hr_sim_backup_begin(struct hr_sim_backup *backup, enum hr_backup_op op)
 {
     backup->op = op;
     backup->id++; /* a node still has its answer to the last request */
-    backup->bytes = op == HR_BACKUP_READ ? 0 : backup->bytes;
+    if (op == HR_BACKUP_READ) {
+        backup->bytes = 0;
+    }
     hr_backup_parts_fill(&backup->left);
     hr_backup_parts_set(&backup->left, HR_BACKUP_SETTINGS, false); /* the other regions have them */
 }
@@ -74,8 +76,12 @@ bool hr_sim_backup_turn(struct hr_sim *sim, struct hr_sim_backup *backup, struct
     if (step.op == HR_BACKUP_RESTORE) {
         step.data = next_chunk(backup, &chunk, &step.parts);
     }
-    err = err != HR_OK ? err : send_step(backup, console->node.core, &step, now);
-    sim->err = sim->err != HR_OK ? sim->err : err;
+    if (err == HR_OK) {
+        err = send_step(backup, console->node.core, &step, now);
+    }
+    if (sim->err == HR_OK) {
+        sim->err = err;
+    }
     hr_sim_turn(sim, (uint32_t)(console - sim->members), now);
     return false;
 }

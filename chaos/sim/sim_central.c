@@ -64,7 +64,9 @@ void hr_sim_compare(struct hr_sim *sim, const struct hr_sim_query *ask, struct h
         check_central(sim, central, finding->is_exact);
     }
     finding->is_judged |= central.is_confirmed;
-    sim->err = sim->err != HR_OK ? sim->err : sim->load.player.err;
+    if (sim->err == HR_OK) {
+        sim->err = sim->load.player.err;
+    }
 }
 
 void hr_sim_compare_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask)

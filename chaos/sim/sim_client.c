@@ -234,7 +234,9 @@ static void ask_again(struct hr_sim *sim, const struct hr_sim_query *ask, uint32
     again->tries++;
     again->is_waiting = again->was_slowed = false;
     again->served_at = 0;
-    again->sent_at = again->id != 0 ? again->sent_at : 0; /* without an id it is another request */
+    if (again->id == 0) {
+        again->sent_at = 0; /* without an id it is another request */
+    }
     again->asked_at = sim->at + in;
     hr_sim_put(sim, sim->at + in, HR_SIM_ASK, 0, slot);
 }
@@ -469,7 +471,9 @@ static void check_bounds(struct hr_sim *sim, const struct hr_sim_query *ask, con
     finding->is_judged &= verdicts[HR_CHECK_LOOSE_BOUND].skipped == skipped;
     finding->is_judged |= verdicts[HR_CHECK_LOOSE_SERVES].checked > checked && hr_sim_has_only_stops(sim);
     enum hr_err err = hr_bounds_answer(sim->bounds, query, &sim->told);
-    sim->err = sim->err != HR_OK ? sim->err : err;
+    if (sim->err == HR_OK) {
+        sim->err = err;
+    }
     check_policy(sim, ask);
     hr_denials_answer(sim->routes.denials, sim->ops == NULL ? sim->bounds : NULL, query, &sim->told);
 }
@@ -524,7 +528,9 @@ static void judge_standalone(struct hr_sim *sim, const struct hr_sim_query *ask,
     struct hr_ledger_finding finding = book_answer(sim, ask, !is_first);
     if (is_first) {
         enum hr_err err = hr_checker_decide(sim->checker, &decided, &sim->told, &is_judged);
-        sim->err = sim->err != HR_OK ? sim->err : err;
+        if (sim->err == HR_OK) {
+            sim->err = err;
+        }
         finding.is_judged |= is_judged;
         check_policy(sim, ask);
         count_decision(sim, ask, finding);
@@ -739,7 +745,9 @@ static void serve(struct hr_sim *sim, uint32_t slot)
     char room[4096];
     struct hr_sim_query *ask = hr_sim_ask_at(sim, slot);
     struct hr_sim_member *member = &sim->members[ask->node];
-    ask->sent_at = ask->sent_at == 0 ? sim->at : ask->sent_at;
+    if (ask->sent_at == 0) {
+        ask->sent_at = sim->at;
+    }
     bool is_plain = is_check(ask) && ask->id == 0;
     struct hr_packer out = {.at = sim->answer, .room = ANSWER_BYTES_MAX};
     const struct hr_call call = {

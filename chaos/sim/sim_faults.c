@@ -142,7 +142,7 @@ static struct condition condition_of(const struct hr_sim *sim, uint32_t node)
         }
     }
     int64_t max = HR_SIM_DRIFT_PPM_MAX / 2; /* two clocks may differ by twice that */
-    condition.drift_ppm = condition.drift_ppm > max ? max : condition.drift_ppm < -max ? -max : condition.drift_ppm;
+    condition.drift_ppm = hr_min(hr_max(condition.drift_ppm, -max), max);
     return condition;
 }
 
@@ -210,7 +210,9 @@ static void set_node(struct hr_sim *sim, uint32_t node)
     set_clock(sim, node, &condition);
     bool was_paused = member->is_paused;
     member->is_paused = condition.is_paused;
-    member->paused_at = was_paused ? member->paused_at : sim->at;
+    if (!was_paused) {
+        member->paused_at = sim->at;
+    }
     set_boot(sim, node, &condition);
     if (was_paused && !member->is_paused) {
         hr_sim_resume(sim, node);

@@ -126,7 +126,9 @@ void hr_sim_note_hot(struct hr_sim *sim, const struct hr_bounds_query *query)
         struct hr_sim_hot_counter *counter = open_counter(sim, query, touch);
         sim->in_blocks[touch->counter] -= in_blocks_of(counter);
         struct block_units units = count_units(sim, query->region, counter->id, counter->was_hot);
-        units = units.is_hot && !counter->was_hot ? count_units(sim, query->region, counter->id, true) : units;
+        if (units.is_hot && !counter->was_hot) {
+            units = count_units(sim, query->region, counter->id, true);
+        }
         const struct hr_ledger_hot hot = update(sim, counter, units, counts.expired);
         sim->in_blocks[touch->counter] += in_blocks_of(counter);
         if (counter->was_hot) {

@@ -72,7 +72,9 @@ static void add_node_marks(struct hr_sim *sim, uint32_t node, struct hr_ledger_m
         uint64_t id = hr_ownership_cluster_id(ownership), *last = &sim->ledger.maps[node].cluster_id;
         counts = hr_ownership_counts(ownership, 0);
         sim->ledger.foundings[member->region] += id != 0 && *last != 0 && id != *last;
-        *last = id != 0 ? id : *last;
+        if (id != 0) {
+            *last = id;
+        }
         sim->ledger.maps[node].is_wiped &= id == 0;
         if (sim->ledger.has_lost_majority[member->region] && hr_map_timeline(counts.version) > 0) {
             hr_ledger_forfeit_shares(sim->ledger.book, member->region);
@@ -96,7 +98,9 @@ static void note_reboot(struct hr_sim *sim, uint32_t region)
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
         up += hr_sim_node_is_up(&sim->members[i].node) && sim->members[i].stop == HR_SIM_SERVING;
     }
-    reboot->down_at = up == 0 ? sim->at : reboot->down_at;
+    if (up == 0) {
+        reboot->down_at = sim->at;
+    }
     reboot->is_on = (reboot->is_on || (up == 0 && sim->at > 0)) && up < nodes;
     sim->ledger.conditions[region].is_stopped = reboot->is_on && nodes > 1;
     reboot->failovers += reboot->is_on && up > 0 && sim->at > reboot->down_at;
@@ -264,7 +268,9 @@ static bool causes_loss(enum hr_strike strike)
 
 static void worsen(struct hr_ledger_condition *condition, enum hr_ledger_trouble trouble)
 {
-    condition->trouble = trouble > condition->trouble ? trouble : condition->trouble;
+    if (trouble > condition->trouble) {
+        condition->trouble = trouble;
+    }
 }
 
 /* While the region's only fault is one disk that refuses writes, each change still reaches the disk of its owner or of
@@ -281,7 +287,9 @@ static hr_ns copied_until(const struct hr_sim *sim, uint32_t region)
         }
         const bool is_writable = hr_sim_disk_is_writable(&member->disk.state);
         refusing += !is_writable;
-        until = is_writable ? hr_min(until, hr_sim_safe_until(sim, i)) : until;
+        if (is_writable) {
+            until = hr_min(until, hr_sim_safe_until(sim, i));
+        }
     }
     return refusing == 1 && nodes > 1 ? until - COPIED_NS - 2 * sim->options->flush_interval_ns : 0;
 }
@@ -352,13 +360,17 @@ static bool may_lose_time(struct hr_sim *sim, uint32_t region)
     uint32_t nodes = sim->options->shape.nodes, up = 0, serving = 0, stepped = 0, uninformed = 0;
     struct hr_sim_member *first = sim->members + (size_t)region * nodes;
     for (struct hr_sim_member *member = first; member < first + nodes; member++) {
-        member->stepped_until = member->stepped_ns != 0 ? sim->at + CLOCK_REMEMBERED_NS : member->stepped_until;
+        if (member->stepped_ns != 0) {
+            member->stepped_until = sim->at + CLOCK_REMEMBERED_NS;
+        }
         stepped += sim->at < member->stepped_until;
         up += hr_sim_node_is_up(&member->node);
         serving += is_serving(member);
     }
     for (struct hr_sim_member *member = first; member < first + nodes; member++) {
-        member->informed_boot = serving > 1 && is_serving(member) ? member->node.boots : member->informed_boot;
+        if (serving > 1 && is_serving(member)) {
+            member->informed_boot = member->node.boots;
+        }
         uninformed += hr_sim_node_is_up(&member->node) && member->informed_boot != member->node.boots;
     }
     return (stepped > 1 && 2 * stepped > up) || (stepped > 0 && uninformed > 0 && 2 * uninformed >= up);
@@ -378,7 +390,9 @@ static hr_ns watch_lag(struct hr_sim *sim, uint32_t region)
     struct hr_sim_lag *lag = &sim->ledger.lags[region];
     const uint32_t first = region * sim->options->shape.nodes, end = first + sim->options->shape.nodes;
     const bool is_troubled = sim->ledger.conditions[region].trouble != HR_LEDGER_CALM;
-    lag->ns = sim->at < lag->until ? lag->ns : 0;
+    if (sim->at >= lag->until) {
+        lag->ns = 0;
+    }
     for (uint32_t to = first; to < end && sim->bounds != NULL; to++) {
         const struct hr_sim_member *member = &sim->members[to];
         if (!hr_sim_node_is_up(&member->node)) {
@@ -392,7 +406,9 @@ static hr_ns watch_lag(struct hr_sim *sim, uint32_t region)
                 may_lag = true;
             }
         }
-        lag->until = may_lag ? sim->at + CLOCK_REMEMBERED_NS : lag->until;
+        if (may_lag) {
+            lag->until = sim->at + CLOCK_REMEMBERED_NS;
+        }
     }
     return lag->ns;
 }
@@ -427,8 +443,9 @@ void hr_sim_ledger_watch(struct hr_sim *sim)
         update(sim, i);
         watch_transit(sim, i);
     }
-    sim->ledger.disturbed_at =
-        sim->ledger.conditions[regions].trouble > HR_LEDGER_STOPS ? sim->at : sim->ledger.disturbed_at;
+    if (sim->ledger.conditions[regions].trouble > HR_LEDGER_STOPS) {
+        sim->ledger.disturbed_at = sim->at;
+    }
 }
 
 bool hr_sim_has_only_stops(const struct hr_sim *sim)

@@ -149,7 +149,9 @@ enum hr_err hr_sim_limits_start(struct hr_sim *sim, struct hr_sim_member *member
     }
     member->node.config.set = hr_catalog_set(member->catalog);
     enum hr_err err = hr_sim_node_start(&member->node, &member->disk, hr_sim_now(sim, member));
-    err = err != HR_OK ? err : restore_changes(member);
+    if (err == HR_OK) {
+        err = restore_changes(member);
+    }
     if (err == HR_OK) {
         note_changes(sim, member);
     }

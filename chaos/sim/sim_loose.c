@@ -48,8 +48,12 @@ static enum hr_loose_links watch_links(struct hr_sim *sim)
             loose->disturbed_at = sim->at;
         }
     }
-    loose->cut_at = cuts > loose->cuts ? sim->at : loose->cut_at;
-    loose->disturbed_at = cuts < loose->cuts ? sim->at : loose->disturbed_at;
+    if (cuts > loose->cuts) {
+        loose->cut_at = sim->at;
+    }
+    if (cuts < loose->cuts) {
+        loose->disturbed_at = sim->at;
+    }
     loose->cuts = cuts;
     if (sim->at - loose->disturbed_at < RECOVERS_NS || sim->at - loose->cut_at < NOTICES_CUT_NS) {
         return HR_LOOSE_UNRELIABLE;
@@ -120,6 +124,8 @@ void hr_sim_loose_note(struct hr_sim *sim, enum hr_loose_event event, const stru
     if (sim->loose.checker != NULL) {
         hr_sim_loose_watch(sim);
         enum hr_err err = hr_loose_checker_note(sim->loose.checker, event, query, &sim->told);
-        sim->err = sim->err != HR_OK ? sim->err : err;
+        if (sim->err == HR_OK) {
+            sim->err = err;
+        }
     }
 }

@@ -549,7 +549,9 @@ static bool handle_loss(struct hr_sim *sim, uint32_t index)
     if (!lasts && console != NULL) {
         const struct hr_now now = hr_sim_now(sim, console);
         enum hr_err err = hr_core_remove_region(console->node.core, hr_span_of(hr_sim_region_name(index)), now);
-        sim->err = err == HR_E_NOT_FOUND ? sim->err : err; /* without global limits, nodes name no regions */
+        if (err != HR_E_NOT_FOUND) { /* without global limits, nodes name no regions */
+            sim->err = err;
+        }
         hr_sim_turn(sim, (uint32_t)(console - sim->members), now);
         region->is_declared_lost = sim->ops->needs_adoption = true;
     }
@@ -683,7 +685,9 @@ static void check_patience(struct hr_sim *sim)
         has_reason |= member->is_isolated ||
                       (ops->waits_for == ADOPTION && !member->is_held && edits_of(member) != 1U << HR_EDIT_NONE);
     }
-    ops->waits_since = has_reason ? sim->at : ops->waits_since;
+    if (has_reason) {
+        ops->waits_since = sim->at;
+    }
     hr_sim_place_print(ops->waits_at, sim->options->shape, place);
     hr_checker_note(sim->checker, HR_CHECK_HEALS, sim->at - ops->waits_since <= PATIENCE_NS, sim->at,
                     "%s %s after %" PRId64 " s", ops->waits_for == ADOPTION ? "the cluster" : place,

@@ -74,9 +74,13 @@ void hr_sim_drive_signals(struct hr_sim *sim, bool is_mid_round)
     }
     for (uint32_t region = 0; region < sim->options->shape.regions; region++) {
         check_region(sim, region, is_mid_round ? sim->signals[region] : (struct hr_sim_signals){0});
-        sim->signals[region] = is_mid_round ? sim->signals[region] : begin_round(sim, region, breaker);
+        if (!is_mid_round) {
+            sim->signals[region] = begin_round(sim, region, breaker);
+        }
     }
-    sim->signals_sent_at = is_mid_round ? sim->signals_sent_at : sim->at;
+    if (!is_mid_round) {
+        sim->signals_sent_at = sim->at;
+    }
     hr_ns closes_ns = (hr_ns)(2 * breaker->cool_down_ns + breaker->window_ns);
     hr_sim_put(sim, sim->at + (is_mid_round ? closes_ns : AGREES_NS), HR_SIM_SIGNALS, 0, !is_mid_round);
 }

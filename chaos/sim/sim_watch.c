@@ -39,7 +39,9 @@ static bool is_one_cluster_id(const struct hr_sim *sim, uint32_t region)
         if (own != 0 && cluster_id != 0 && own != cluster_id) {
             return false;
         }
-        cluster_id = own != 0 ? own : cluster_id;
+        if (own != 0) {
+            cluster_id = own;
+        }
     }
     return true;
 }

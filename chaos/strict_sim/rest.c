@@ -48,7 +48,9 @@ uint64_t cap_rest_offered(const struct cap_world *world)
 static bool is_lease_long_enough(const struct cap_scenario *s)
 {
     hr_ns delay = s->delay + s->delay * s->jitter_permille / 1000;
-    delay = s->is_uneven ? delay * 9 / 5 : delay; /* world.c */
+    if (s->is_uneven) {
+        delay = delay * 9 / 5; /* world.c */
+    }
     return s->lease >= 6 * s->tick && s->lease >= 2 * delay;
 }
 

@@ -68,7 +68,9 @@ static void check_log(struct cap_world *world, uint32_t from, uint32_t to, const
     for (uint32_t w = 0; w < HR_COVER_WINDOWS; w++) {
         const struct hr_cover_snapshot *snapshot = &region->disk[w].snapshot;
         bool is_window = region->has_disk[w] && snapshot->label == sent->label && snapshot->boot == sent->boot;
-        logged = is_window ? hr_max(logged, snapshot->rows[to].out) : logged;
+        if (is_window) {
+            logged = hr_max(logged, snapshot->rows[to].out);
+        }
     }
     cap_world_fail(world, "J4 units were given that the log does not know of", sent->out - logged);
 }

@@ -413,7 +413,9 @@ static void relaunch_late(struct hr_net *net, uint32_t from, uint32_t to, hr_ns 
         }
     }
     qsort(late, count, sizeof(struct flight *), by_arrival);
-    path->free_at = leaves ? when : path->free_at;
+    if (leaves) {
+        path->free_at = when;
+    }
     path->in_order = when;
     for (uint32_t i = 0; i < count; i++) {
         hr_ns at = leaves ? departure(path, late[i]->bytes, when) + draw_delay(net, &path->link) : when;

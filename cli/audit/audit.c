@@ -57,7 +57,9 @@ static int compare_lines(const void *a, const void *b)
     const struct hr_audit_line *first = a, *second = b;
     const char *node = node_of(first->text);
     int order = hr_entry_compare_times(first->text, second->text);
-    order = order != 0 ? order : strncmp(node, node_of(second->text), strcspn(node, ",") + 1);
+    if (order == 0) {
+        order = strncmp(node, node_of(second->text), strcspn(node, ",") + 1);
+    }
     return order != 0 ? order : (first->number < second->number) - (first->number > second->number);
 }
 

@@ -200,7 +200,9 @@ static int search_others(const struct hr_audit_request *request, struct hr_clien
     }
     while (hr_items_next(&members, &member)) {
         int own_status = search_member(request, client, member, first, followed, found);
-        status = status == HR_EXIT_DONE ? own_status : status;
+        if (status == HR_EXIT_DONE) {
+            status = own_status;
+        }
     }
     free(copy);
     return status;

@@ -42,7 +42,9 @@ int hr_gunzip(int fd)
     gzFile in = gzdopen(dup(fd), "rb");
     int error = in == NULL ? ENOMEM : copy(in, out);
     int plain = error == 0 ? dup(fileno(out)) : -1;
-    error = error == 0 ? errno : error;
+    if (error == 0) {
+        error = errno;
+    }
     (void)gzclose(in); /* it was only read, and NULL is allowed */
     (void)fclose(out); /* it was flushed, or is not needed */
     errno = error;

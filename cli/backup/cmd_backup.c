@@ -89,7 +89,9 @@ static int append_answer(struct hr_backup_session *session, struct output *outpu
     struct hr_backup_record record;
     int status = HR_EXIT_DONE;
     while (status == HR_EXIT_DONE && hr_backup_record_read(&in, &record)) {
-        *begin = record.part == *last ? *begin : output->at;
+        if (record.part != *last) {
+            *begin = output->at;
+        }
         *last = record.part;
         status = append_record(output, &record);
     }
@@ -114,8 +116,10 @@ static int read_some(struct hr_backup_session *session, struct output *output, s
     if (status == HR_EXIT_DONE && rest.token != 0) {
         bool is_finished = !hr_backup_parts_has(&rest.parts, last);
         hr_backup_parts_set(&wanted->parts, last, !is_finished);
-        output->at = is_finished ? output->at : begin;
-        session->progress_at = is_finished ? session->progress_at : progress_at;
+        if (!is_finished) {
+            output->at = begin;
+            session->progress_at = progress_at;
+        }
     }
     return status;
 }
@@ -168,7 +172,9 @@ static void read_store(void *user, struct hr_core *first, bool is_damaged, struc
     output->is_damaged = is_damaged;
     output->status = append_start(output, &origin);
     const uint32_t partitions = hr_core_backup_stored(first, is_damaged, now, append_stored, output);
-    output->status = output->status == HR_EXIT_DONE ? append_end(output) : output->status;
+    if (output->status == HR_EXIT_DONE) {
+        output->status = append_end(output);
+    }
     if (partitions < HR_PARTITIONS) {
         (void)fprintf(stderr, "note: this node has %u of its region's %u partitions\n", partitions, HR_PARTITIONS);
     }

@@ -115,7 +115,9 @@ static int reclaim_shares(struct pass *pass)
             hr_backup_parts_set(&request.parts, part, pass->generations[part] == request.generation);
             hr_backup_parts_set(&left, part, pass->generations[part] != request.generation);
         }
-        status = status == HR_EXIT_DONE && !pass->is_disturbed ? run(pass, &request) : status;
+        if (status == HR_EXIT_DONE && !pass->is_disturbed) {
+            status = run(pass, &request);
+        }
     }
     pass->has_forfeited = false;
     return status == HR_EXIT_DONE ? await_stores(pass) : status;
@@ -161,8 +163,12 @@ static int send_records(struct pass *pass, bool are_settings)
 static int run_pass(struct pass *pass, bool reclaims)
 {
     int status = send_records(pass, true);
-    status = status == HR_EXIT_DONE ? send_records(pass, false) : status;
-    status = status == HR_EXIT_DONE ? await_stores(pass) : status;
+    if (status == HR_EXIT_DONE) {
+        status = send_records(pass, false);
+    }
+    if (status == HR_EXIT_DONE) {
+        status = await_stores(pass);
+    }
     if (status == HR_EXIT_DONE && reclaims && pass->has_forfeited && !pass->is_disturbed && !pass->lacks_strict) {
         status = reclaim_shares(pass);
     }
@@ -361,7 +367,9 @@ int hr_cmd_restore(int argc, char **argv)
         inputs[i].path = operands.at[i];
         status = read_input(&inputs[i]);
     }
-    status = status == HR_EXIT_DONE ? restore(&ask, inputs, count, reclaims) : status;
+    if (status == HR_EXIT_DONE) {
+        status = restore(&ask, inputs, count, reclaims);
+    }
     for (size_t i = 0; i < count; i++) {
         free(inputs[i].file.at);
     }

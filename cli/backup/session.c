@@ -117,7 +117,9 @@ int hr_backup_session_step(struct hr_backup_session *session, struct hr_backup_s
         if (status != HR_EXIT_DONE) {
             return status;
         }
-        resend_at = now >= resend_at ? steady_now() + RESEND_NS : resend_at;
+        if (now >= resend_at) {
+            resend_at = steady_now() + RESEND_NS;
+        }
         if (data.bytes == 0) {
             pause_since(session->progress_at);
         }

@@ -80,8 +80,12 @@ static int find_nodes(const struct hr_ask *ask, const char **ret_list)
     if (profile->nodes_problem.what[0] != '\0') {
         return hr_cmd_fail(&profile->nodes_problem);
     }
-    source = ask->node != NULL ? "--node" : source;
-    list = list != NULL ? list : DEFAULT_NODE;
+    if (ask->node != NULL) {
+        source = "--node";
+    }
+    if (list == NULL) {
+        list = DEFAULT_NODE;
+    }
     for (const char *at = list;; at++) {
         struct hr_address node;
         at += strspn(at, " ");

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "cli/client/client.h"
 #include "cli/commands.h"
 #include "gossip/swim/member.h"
@@ -138,7 +139,7 @@ static int width_of(const struct table *table, int column)
 {
     size_t width = strlen(titles[column]);
     for (uint32_t i = 0; i < table->count; i++) {
-        width = table->rows[i].texts[column].bytes > width ? table->rows[i].texts[column].bytes : width;
+        width = hr_max(width, table->rows[i].texts[column].bytes);
     }
     return (int)width;
 }

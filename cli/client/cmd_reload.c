@@ -65,7 +65,9 @@ static int ask_by_rpc(const struct hr_ask *ask)
     int status = hr_ask_once(ask, &client, HR_METHOD_RELOAD, NULL, &result);
     if (status == HR_EXIT_DONE) {
         status = print_result(ask, result);
-        status = status == HR_EXIT_UNREACHABLE ? hr_ask_garbage(&client) : status;
+        if (status == HR_EXIT_UNREACHABLE) {
+            status = hr_ask_garbage(&client);
+        }
         hr_client_close(&client);
     }
     return status;

@@ -37,10 +37,14 @@ static enum hr_err print_health(struct hr_span result)
     enum hr_err err = print_text("", result, "node", problems.left == 0 ? " is healthy.\n" : " needs attention:\n");
     for (struct hr_span problem; err == HR_OK && hr_items_next(&problems, &problem);) {
         err = print_text("  - ", problem, "what", "\n");
-        err = err == HR_OK ? print_text("    ", problem, "advice", "\n") : err;
+        if (err == HR_OK) {
+            err = print_text("    ", problem, "advice", "\n");
+        }
         if (err == HR_OK && hr_pairs_find(problem, HR_SPAN("runbook")).bytes > 0) { /* older nodes name none */
             err = print_text("    Runbook for ", problem, "kind", ": ");
-            err = err == HR_OK ? print_text("", problem, "runbook", "\n") : err;
+            if (err == HR_OK) {
+                err = print_text("", problem, "runbook", "\n");
+            }
         }
     }
     (void)fputc('\n', stdout);

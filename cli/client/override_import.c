@@ -76,7 +76,9 @@ int hr_override_import(const struct hr_ask *ask, struct hr_client *client, const
     struct import import = {.client = client, .path = path, .items = {.at = memory, .room = sizeof(memory)}};
     struct hr_problem problem;
     if (!hr_overrides_file_read(path, add_item, &import, &problem)) {
-        import.status = import.status != HR_EXIT_DONE ? import.status : hr_cmd_fail(&problem);
+        if (import.status == HR_EXIT_DONE) {
+            import.status = hr_cmd_fail(&problem);
+        }
     } else if (import.count > 0) {
         (void)send_batch(&import);
     }

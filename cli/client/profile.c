@@ -47,7 +47,9 @@ void hr_profile_read(struct hr_profile *profile, const char *folder, bool has_no
 {
     char path[PATH_MAX];
     profile->overrides_environment = folder != NULL;
-    folder = folder != NULL ? folder : filled(getenv("HEADROOM_PROFILE"));
+    if (folder == NULL) {
+        folder = filled(getenv("HEADROOM_PROFILE"));
+    }
     if (folder == NULL) {
         if (has_node || filled(getenv("HEADROOM_NODE")) != NULL || access(HR_PROFILE_DEFAULT "/nodes", R_OK) != 0) {
             return;

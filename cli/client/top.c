@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"
 #include "rpc/msgpack/pairs.h"
@@ -155,8 +156,12 @@ enum hr_err hr_top_read_hot_keys(struct hr_span answer, struct hr_top_sample *sa
     const struct hr_map_field fields[] = {
         {"keys", .items = &keys, .is_strict = true}, {"denied", .items = &denied}, {"near_quota", .items = &near}, {0}};
     enum hr_err err = hr_map_read(answer, fields);
-    err = err == HR_OK ? read_keys(keys, HR_TOP_KEYS_MAX, sample->keys, &sample->key_count) : err;
-    err = err == HR_OK ? read_keys(denied, HR_TOP_LISTED_MAX, sample->denied_keys, &sample->denied_count) : err;
+    if (err == HR_OK) {
+        err = read_keys(keys, HR_TOP_KEYS_MAX, sample->keys, &sample->key_count);
+    }
+    if (err == HR_OK) {
+        err = read_keys(denied, HR_TOP_LISTED_MAX, sample->denied_keys, &sample->denied_count);
+    }
     return err == HR_OK ? read_keys(near, HR_TOP_LISTED_MAX, sample->near_keys, &sample->near_count) : err;
 }
 
@@ -206,7 +211,7 @@ static void print_limits(FILE *out, const struct hr_top_sample *before, const st
         const struct hr_top_limit *limit = &now->limits[i], *was = find_limit(before, limit->name);
         moved[i] = (struct moved){limit, rate(was->admitted, limit->admitted, elapsed_ms),
                                   rate(was->denied, limit->denied, elapsed_ms)};
-        width = (int)strlen(limit->name) > width ? (int)strlen(limit->name) : width;
+        width = hr_max(width, (int)strlen(limit->name));
     }
     qsort(moved, now->limit_count, sizeof(moved[0]), compare_moved);
     (void)fprintf(out, "\n%-*s  %-7s  %12s  %12s\n", width, "limit", "mode", "admitted/s", "denied/s");
@@ -238,7 +243,7 @@ static void print_caps(FILE *out, const struct hr_top_sample *now, uint32_t rows
     }
     for (uint32_t i = 0; i < now->cap_count; i++) {
         hot += now->caps[i].hot;
-        width = (int)strlen(now->caps[i].name) > width ? (int)strlen(now->caps[i].name) : width;
+        width = hr_max(width, (int)strlen(now->caps[i].name));
     }
     (void)fprintf(out, "\n%-*s  %10s  %10s  %8s  %10s  %10s  %10s\n", width, "global limit", "base share", "reserve",
                   "hot", "share", "lent", "borrowed");

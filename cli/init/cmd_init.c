@@ -181,11 +181,15 @@ int hr_cmd_init(int argc, char **argv)
         (void)snprintf(plan.cluster, sizeof(plan.cluster), "%s", cluster);
     }
     int status = is_adding ? hr_init_plan_load(&plan) : HR_EXIT_DONE;
-    plan.data = plan.data != NULL ? plan.data : SERVICE_DATA;
+    if (plan.data == NULL) {
+        plan.data = SERVICE_DATA;
+    }
     if (status == HR_EXIT_DONE) {
         status = hr_init_plan_add(&plan, (struct hr_operands){operands.at + 1, operands.count - 1}, name);
     }
-    status = status == HR_EXIT_DONE ? hr_init_files_write(&plan) : status;
+    if (status == HR_EXIT_DONE) {
+        status = hr_init_files_write(&plan);
+    }
     if (status == HR_EXIT_DONE) {
         print_instructions(&plan);
     }

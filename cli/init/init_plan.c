@@ -78,8 +78,12 @@ static void take_options(struct hr_init_plan *plan, const struct hr_node_config 
     size_t folder_bytes = (size_t)(strrchr(path, '/') + 1 - path); /* the loader puts it before a relative path */
     (void)snprintf(plan->old_data, sizeof(plan->old_data), "%s",
                    first->data + (strncmp(first->data, path, folder_bytes) == 0 ? folder_bytes : 0));
-    plan->data = plan->data != NULL ? plan->data : plan->old_data;
-    plan->layout = plan->has_layout ? plan->layout : first->layout;
+    if (plan->data == NULL) {
+        plan->data = plan->old_data;
+    }
+    if (!plan->has_layout) {
+        plan->layout = first->layout;
+    }
     if (plan->listen.host[0] == '\0' && strcmp(first->listen.rpc.host, "::") == 0 &&
         strchr(first->advertise.rpc.host, ':') == NULL) {
         plan->listen = first->listen.rpc;
@@ -220,7 +224,9 @@ static int add_node(struct hr_init_plan *plan, uint32_t region, struct hr_span h
     }
     node.layout = plan->layout;
     for (uint32_t i = 0; i < plan->old_node_count; i++) {
-        node.layout = plan->nodes[i].region == region ? plan->nodes[i].layout : node.layout;
+        if (plan->nodes[i].region == region) {
+            node.layout = plan->nodes[i].layout;
+        }
     }
     if (plan->has_layout && node.layout != plan->layout) {
         return hr_cmd_usage("%s has the layout %s, and so must its new nodes", region_name,

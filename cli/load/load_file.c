@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "cli/load/loadgen.h"
 
 /* No check is longer: its attributes and limits are bounded. */
@@ -70,7 +71,7 @@ static bool add(struct hr_load_file *file, const struct hr_op *op, bool detail, 
     const uint32_t bytes = (uint32_t)out.wanted;
     memcpy(file->bytes + file->used, &bytes, sizeof(bytes));
     file->used += sizeof(bytes) + bytes;
-    file->longest = bytes > file->longest ? bytes : file->longest;
+    file->longest = hr_max(file->longest, bytes);
     file->count++;
     return true;
 }

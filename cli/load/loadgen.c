@@ -60,7 +60,11 @@ uint64_t hr_load_keys_next(struct hr_load_keys *keys)
         double y = keys->area_last + unit(&keys->rng) * (keys->area_first - keys->area_last);
         double x = area_inverse(keys, y), last = (double)keys->count;
         double rank = floor(x + 0.5);
-        rank = rank < 1.0 ? 1.0 : rank > last ? last : rank;
+        if (rank < 1.0) {
+            rank = 1.0;
+        } else if (rank > last) {
+            rank = last;
+        }
         if (rank - x <= keys->sure || y >= area(keys, rank + 0.5) - hat(keys, rank)) {
             return (uint64_t)rank - 1;
         }

@@ -305,7 +305,9 @@ static bool parse_haproxy(struct hr_span text, struct hr_access_line *line)
     line->status = parse_status(field_of(text, 4));
     const struct hr_span head = hr_http_before(text, '}');
     for (size_t at = 0; head.bytes < text.bytes && at < head.bytes; at++) { /* the last captured request header */
-        line->forwarded = head.at[at] == '{' || head.at[at] == '|' ? from(head, at + 1) : line->forwarded;
+        if (head.at[at] == '{' || head.at[at] == '|') {
+            line->forwarded = from(head, at + 1);
+        }
     }
     line->has_fraction = line->lacks_zone = true;
     line->escape = '#';

@@ -239,7 +239,9 @@ static bool run_step(struct run *run, const struct hr_case_step *step, struct ou
             return false;
         }
         outcome->is_done |= one.is_done;
-        outcome->decision = one.reading != NULL ? one.reading : outcome->decision;
+        if (one.reading != NULL) {
+            outcome->decision = one.reading;
+        }
         if (one.decision != NULL) {
             outcome->decision = one.decision;
             outcome->allowed += one.decision->allowed;

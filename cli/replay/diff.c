@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "cli/replay/replay.h"
 #include "node/text/value_text.h"
 
@@ -84,7 +85,9 @@ static int compare_keys(const void *left, const void *right)
     int order = compare_deniers(a, b);
     for (uint32_t i = 0; order == 0 && i < a->key_count && i < b->key_count; i++) {
         order = compare_spans(a->key[i].name, b->key[i].name);
-        order = order != 0 ? order : compare_spans(a->key[i].value, b->key[i].value);
+        if (order == 0) {
+            order = compare_spans(a->key[i].value, b->key[i].value);
+        }
     }
     return order != 0 ? order : (a->key_count > b->key_count) - (a->key_count < b->key_count);
 }
@@ -105,7 +108,9 @@ static struct record *copy_record(const struct record *from)
     for (uint32_t i = 0; i < from->key_count; i++) {
         struct hr_span value = from->key[i].value;
         record->key[i] = (struct hr_attribute){from->key[i].name, {text, value.bytes}};
-        text = value.bytes > 0 ? mempcpy(text, value.at, value.bytes) : text;
+        if (value.bytes > 0) {
+            text = mempcpy(text, value.at, value.bytes);
+        }
     }
     return record;
 }
@@ -162,7 +167,9 @@ static int compare_rows(const void *left, const void *right)
 {
     const struct record *a = *(struct record *const *)left, *b = *(struct record *const *)right;
     int order = compare_deniers(a, b);
-    order = order != 0 ? order : (a->denied < b->denied) - (a->denied > b->denied);
+    if (order == 0) {
+        order = (a->denied < b->denied) - (a->denied > b->denied);
+    }
     return order != 0 ? order : compare_keys(a, b);
 }
 
@@ -199,7 +206,7 @@ void hr_diff_print(struct hr_diff *diff, FILE *out)
     int width = sizeof("limit") - 1;
     sort_rows(diff);
     for (uint32_t i = 0; i < diff->count; i++) {
-        width = name_width(diff->records[i]) > width ? name_width(diff->records[i]) : width;
+        width = hr_max(width, name_width(diff->records[i]));
     }
     if (diff->count > 0) {
         (void)fprintf(out, "%-*s  newly denied  first line  key\n", width, "limit");

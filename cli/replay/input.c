@@ -180,7 +180,9 @@ static enum hr_input_step next_json(struct hr_input *input, struct hr_op *ret_op
 
 static void note_odd(struct odd_lines *lines, uint64_t number)
 {
-    lines->first = lines->count++ == 0 ? number : lines->first;
+    if (lines->count++ == 0) {
+        lines->first = number;
+    }
 }
 
 /* False: no memory. */
@@ -189,7 +191,9 @@ static bool queue_log_line(struct hr_input *input, struct hr_span text)
     struct hr_access_line line;
     const char *fault = hr_access_line_parse(text, input->ip_field, input->room, &line);
     if (fault != NULL) {
-        input->skip_reason = input->skipped.count == 0 ? fault : input->skip_reason;
+        if (input->skipped.count == 0) {
+            input->skip_reason = fault;
+        }
         note_odd(&input->skipped, input->line_number);
         return true;
     }

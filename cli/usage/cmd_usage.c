@@ -72,7 +72,9 @@ static struct hr_key_schema schema_of(const struct run *run, struct hr_span limi
     const struct hr_span fields[] = {HR_SPAN("quota"), HR_SPAN("name")};
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
         add_keys(&run->given, fields[i], &schema);
-        schema.of_plain_key = schema.key_count == 1 ? schema.keys[0] : schema.of_plain_key;
+        if (schema.key_count == 1) {
+            schema.of_plain_key = schema.keys[0];
+        }
     }
     return schema;
 }
@@ -256,7 +258,9 @@ int hr_cmd_show_usage(int argc, char **argv)
     run.report.shows_accuracy |= run.report.is_previous;
     run.report.format = is_csv ? HR_USAGE_CSV : ask.json ? HR_USAGE_JSON : HR_USAGE_TEXT;
     int status = run.path != NULL && operands.count == 0 ? HR_EXIT_DONE : hr_ask_attributes(operands, &run.given);
-    status = status != HR_EXIT_DONE ? status : hr_ask_open(&ask, &run.client);
+    if (status == HR_EXIT_DONE) {
+        status = hr_ask_open(&ask, &run.client);
+    }
     if (status == HR_EXIT_DONE) {
         status = run.path != NULL ? run_many(&run) : run_one(&run);
         hr_client_close(&run.client);

@@ -151,7 +151,9 @@ static bool name_column(const struct hr_key_schema *schema, struct hr_span headi
 {
     for (uint32_t i = 0; i < schema->key_count && !column->is_key; i++) {
         column->is_key = is_spelling(heading, schema->keys[i]);
-        heading = column->is_key ? schema->keys[i] : heading;
+        if (column->is_key) {
+            heading = schema->keys[i];
+        }
     }
     if (heading.bytes >= sizeof(column->name)) {
         return false;
@@ -280,7 +282,9 @@ bool hr_key_file_parse(struct hr_span text, const struct hr_key_schema *schema, 
     size_t bytes = 0;
     bool is_utf16 = text.bytes >= 2 && (memcmp(text.at, "\xff\xfe", 2) == 0 || memcmp(text.at, "\xfe\xff", 2) == 0);
     char *converted = is_utf16 ? from_utf16(text, &bytes) : NULL;
-    text = converted != NULL ? (struct hr_span){converted, bytes} : text;
+    if (converted != NULL) {
+        text = (struct hr_span){converted, bytes};
+    }
     while (text.bytes >= 3 && memcmp(text.at, "\xef\xbb\xbf", 3) == 0) {
         text = (struct hr_span){text.at + 3, text.bytes - 3};
     }

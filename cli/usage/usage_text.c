@@ -54,7 +54,9 @@ static struct row read_row(const struct hr_usage_report *report, struct hr_span 
     }
     row.used = accuracy_of(is_estimate, used);
     row.previous = row.numbers[PREVIOUS] >= 0 ? accuracy_of(is_estimate, previous) : row.used;
-    row.used = report->is_previous ? row.previous : row.used;
+    if (report->is_previous) {
+        row.used = row.previous;
+    }
     return row;
 }
 
@@ -163,7 +165,9 @@ bool hr_usage_print(const struct hr_usage_report *report, const struct hr_usage_
     for (uint32_t count = error != NULL ? 1 : rows.left; count > 0; count--) {
         struct hr_span map;
         struct row row = read_row(report, hr_items_next(&rows, &map) ? map : HR_SPAN(""));
-        row.fault = error != NULL ? error : row.fault;
+        if (error != NULL) {
+            row.fault = error;
+        }
         if (worst.fault == NULL && (row.fault != NULL || row_accuracy(&row) > row_accuracy(&worst))) {
             worst = row;
         }

@@ -37,7 +37,9 @@ void hrc_denials_add(struct hrc_denials *denials, struct headroom_bytes request,
     hrc_buffer_append(&denial->result, result.data, result.size);
     denial->heard_ms = hrc_now_ms() + 1; /* rounded up, so that no wait is counted down too far */
     denial->expires_ms = denial->request.is_short || denial->result.is_short ? 0 : expires_ms;
-    denials->expires_ms = expires_ms > denials->expires_ms ? expires_ms : denials->expires_ms;
+    if (expires_ms > denials->expires_ms) {
+        denials->expires_ms = expires_ms;
+    }
 }
 
 void hrc_denials_clear(struct hrc_denials *denials)

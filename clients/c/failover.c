@@ -107,7 +107,9 @@ static enum outcome attempt(struct headroom *client, struct hrc_call *call, unsi
     int64_t deadline_ms = began_ms + hrc_min(hrc_min(call->attempt_ms, ms_max), left_ms_of(call));
     enum outcome outcome = ensure_connection(client, node, deadline_ms);
     if (outcome == ANSWERED && call->method != NULL) {
-        deadline_ms = call->delivery == HRC_ONCE ? began_ms + left_ms_of(call) : deadline_ms;
+        if (call->delivery == HRC_ONCE) {
+            deadline_ms = began_ms + left_ms_of(call);
+        }
         outcome = exchange(client, connection, call->method, call->params, deadline_ms, &call->result);
     }
     call->waited_ms += connection->clock_ms - began_ms;

@@ -41,7 +41,9 @@ struct hrc_owner *hrc_owners_next_to_ask(struct hrc_owners *owners, int64_t now_
     owners->calls = (owners->calls + 1) % CALLS_PER_QUESTION;
     struct hrc_owner *due = NULL;
     for (unsigned i = 0; owners->calls == 0 && i < owners->count; i++) {
-        due = owners->all[i].ask_at_ms <= (due != NULL ? due->ask_at_ms : now_ms) ? &owners->all[i] : due;
+        if (owners->all[i].ask_at_ms <= (due != NULL ? due->ask_at_ms : now_ms)) {
+            due = &owners->all[i];
+        }
     }
     return due;
 }

@@ -326,7 +326,9 @@ enum hr_refusal hr_envelope_open(struct hr_envelope *envelope, struct hr_span pa
     enum hr_refusal refusal = unseal(envelope, packet, &head);
     if (refusal == HR_REFUSED_NOT) {
         refusal = check_receiver(envelope, &head);
-        envelope->returned = refusal == HR_REFUSED_OWN && head.to == 0 ? head.sequence : envelope->returned;
+        if (refusal == HR_REFUSED_OWN && head.to == 0) {
+            envelope->returned = head.sequence;
+        }
     }
     if (refusal == HR_REFUSED_NOT) {
         refusal = check_sender(envelope, &head);

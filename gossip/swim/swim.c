@@ -28,7 +28,9 @@ static_assert(HR_SWIM_TABLE_BYTES_MAX <= HR_PEER_MESSAGE_BYTES_MAX, "a part of a
 
 static void choose_ns(hr_ns *ns, hr_ns fallback_ns)
 {
-    *ns = *ns > 0 ? *ns : fallback_ns;
+    if (*ns <= 0) {
+        *ns = fallback_ns;
+    }
 }
 
 static void choose_pace(struct hr_swim_pace *pace, const struct hr_swim_pace *fallback)

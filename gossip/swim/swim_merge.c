@@ -122,7 +122,9 @@ static void question(struct hr_swim *swim, uint32_t index, hr_ns now)
         return;
     }
     rotation->question_at = hr_min(rotation->question_at, next_at);
-    rotation->urgent = peer->is_mine ? rotation->urgent : index;
+    if (!peer->is_mine) {
+        rotation->urgent = index;
+    }
     hr_swim_ping(swim, index, 0);
 }
 
@@ -178,9 +180,13 @@ hr_ns hr_swim_suspicion_end(const struct hr_swim *swim, uint32_t index)
     uint32_t live = hr_swim_live_count(swim, peer->is_near);
     uint32_t bits = log2_floor(live);
     hr_ns shortest = (peer->is_near ? &swim->near : &swim->far)->pace.suspicion_ns;
-    shortest = bits > 4 ? shortest / 4 * bits : shortest;
+    if (bits > 4) {
+        shortest = shortest / 4 * bits;
+    }
     uint32_t wanted = live < 3 ? 0 : live - 2; /* neither the suspect nor the first accuser can confirm */
-    wanted = wanted < HR_SWIM_ACCUSERS_MAX ? wanted : HR_SWIM_ACCUSERS_MAX - 1;
+    if (wanted >= HR_SWIM_ACCUSERS_MAX) {
+        wanted = HR_SWIM_ACCUSERS_MAX - 1;
+    }
     hr_ns shrunk = shortest / 2000 * (1000 - shrunk_milli[wanted][peer->accuser_count - 1]);
     return peer->suspected_at + shortest + shrunk;
 }

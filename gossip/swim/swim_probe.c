@@ -165,7 +165,9 @@ static struct hr_swim_relay *free_relay(struct hr_swim *swim)
 {
     for (uint32_t i = 0; i < HR_SWIM_RELAYS_MAX; i++) {
         if (swim->relays[i].asker == 0) {
-            swim->relay_end = i < swim->relay_end ? swim->relay_end : i + 1;
+            if (i >= swim->relay_end) {
+                swim->relay_end = i + 1;
+            }
             return &swim->relays[i];
         }
     }

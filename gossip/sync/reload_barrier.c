@@ -39,7 +39,9 @@ const struct hr_member *hr_reload_barrier_poll(struct hr_reload_barrier *barrier
     if (members == NULL || now >= barrier->wait_until) {
         return NULL;
     }
-    barrier->ask_at = is_due ? now + ASK_NS : barrier->ask_at;
+    if (is_due) {
+        barrier->ask_at = now + ASK_NS;
+    }
     for (uint32_t i = 0; i < members->count; i++) {
         if (barrier->has_it[i] || !takes_part(members, i)) {
             continue;

@@ -164,7 +164,9 @@ static enum hr_err put(struct hr_replicated_map *map, struct hr_span name, struc
         return HR_E_FULL;
     }
     struct hr_replicated_entry *entry = find(map, hash);
-    entry = entry != NULL ? entry : insert(map, hash);
+    if (entry == NULL) {
+        entry = insert(map, hash);
+    }
     memcpy(map->arena + map->arena_used, name.at, name.bytes);
     if (value.bytes > 0) {
         memcpy(map->arena + map->arena_used + name.bytes, value.at, value.bytes);

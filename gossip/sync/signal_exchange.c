@@ -59,7 +59,9 @@ static struct hr_signal_source *source_of(struct hr_signal_exchange *exchange, u
         if (exchange->sources[i].id == from) {
             return &exchange->sources[i];
         }
-        vacant = exchange->sources[i].expires_at <= now ? &exchange->sources[i] : vacant;
+        if (exchange->sources[i].expires_at <= now) {
+            vacant = &exchange->sources[i];
+        }
     }
     if (vacant == NULL && exchange->source_count < exchange->config.worker_count + NODES_MAX) {
         vacant = &exchange->sources[exchange->source_count++];
@@ -255,7 +257,9 @@ void hr_signal_exchange_tick(struct hr_signal_exchange *exchange, hr_ns now)
     if (body.bytes > 0 && (is_due || exchange->has_news)) {
         send_down(exchange, body);
     }
-    exchange->repeat_at = is_due ? hr_next_beat(now, HR_SIGNAL_REPEAT_NS) : exchange->repeat_at;
+    if (is_due) {
+        exchange->repeat_at = hr_next_beat(now, HR_SIGNAL_REPEAT_NS);
+    }
     exchange->sent_counts = counts;
     exchange->ticked_at = now;
     signals->has_changes = signals->has_reports = exchange->has_news = false;

@@ -278,11 +278,21 @@ static int listen_at(struct hr_acceptor *acceptor, const char *address)
 {
     int rc = nng_stream_listener_alloc(&acceptor->listener, address);
     nng_stream_listener *listener = acceptor->listener;
-    rc = rc != 0 ? rc : nng_stream_listener_set_bool(listener, NNG_OPT_TCP_NODELAY, true);
-    rc = rc != 0 ? rc : nng_stream_listener_set_bool(listener, NNG_OPT_TCP_KEEPALIVE, true);
-    rc = rc != 0 ? rc : nng_stream_listener_listen(listener);
-    rc = rc != 0 ? rc : nng_stream_listener_get_int(listener, NNG_OPT_TCP_BOUND_PORT, &acceptor->port);
-    rc = rc != 0 ? rc : nng_aio_alloc(&acceptor->accept, on_accept, acceptor);
+    if (rc == 0) {
+        rc = nng_stream_listener_set_bool(listener, NNG_OPT_TCP_NODELAY, true);
+    }
+    if (rc == 0) {
+        rc = nng_stream_listener_set_bool(listener, NNG_OPT_TCP_KEEPALIVE, true);
+    }
+    if (rc == 0) {
+        rc = nng_stream_listener_listen(listener);
+    }
+    if (rc == 0) {
+        rc = nng_stream_listener_get_int(listener, NNG_OPT_TCP_BOUND_PORT, &acceptor->port);
+    }
+    if (rc == 0) {
+        rc = nng_aio_alloc(&acceptor->accept, on_accept, acceptor);
+    }
     return rc != 0 ? rc : nng_aio_alloc(&acceptor->retry, accept_next, acceptor);
 }
 

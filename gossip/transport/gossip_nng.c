@@ -91,8 +91,12 @@ static bool split(struct hr_span address, char host[HR_MEMBER_ADDRESS_BYTES_MAX 
 static int make_client(const struct hr_credentials *credentials, nng_tls_config **config)
 {
     int rc = nng_tls_config_alloc(config, NNG_TLS_MODE_CLIENT);
-    rc = rc != 0 ? rc : nng_tls_config_ca_chain(*config, credentials->ca, NULL);
-    rc = rc != 0 ? rc : nng_tls_config_own_cert(*config, credentials->certificate, credentials->key, NULL);
+    if (rc == 0) {
+        rc = nng_tls_config_ca_chain(*config, credentials->ca, NULL);
+    }
+    if (rc == 0) {
+        rc = nng_tls_config_own_cert(*config, credentials->certificate, credentials->key, NULL);
+    }
     return rc != 0 ? rc : nng_tls_config_auth_mode(*config, NNG_TLS_AUTH_MODE_OPTIONAL);
 }
 
@@ -124,7 +128,9 @@ static struct peer *find_peer(struct hr_gossip *gossip, uint64_t hash)
         if (peer->hash == hash) {
             return peer;
         }
-        oldest = peer->used < oldest->used ? peer : oldest; /* 0 for a free slot */
+        if (peer->used < oldest->used) { /* 0 for a free slot */
+            oldest = peer;
+        }
     }
     return oldest;
 }

@@ -16,7 +16,9 @@ static struct hr_inbound_connection *find_most_silent(struct hr_inbound *inbound
 {
     struct hr_inbound_connection *silent = &inbound->all[0];
     for (uint32_t i = 1; i < inbound->count; i++) {
-        silent = inbound->all[i].heard < silent->heard ? &inbound->all[i] : silent;
+        if (inbound->all[i].heard < silent->heard) {
+            silent = &inbound->all[i];
+        }
     }
     return silent;
 }

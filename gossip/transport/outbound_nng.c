@@ -92,7 +92,9 @@ static int set_options(nng_stream_dialer *dialer, const struct hr_outbound_confi
 {
     struct in_addr own, other;
     int rc = nng_stream_dialer_set_bool(dialer, NNG_OPT_TCP_NODELAY, true);
-    rc = rc != 0 ? rc : nng_stream_dialer_set_bool(dialer, NNG_OPT_TCP_KEEPALIVE, true);
+    if (rc == 0) {
+        rc = nng_stream_dialer_set_bool(dialer, NNG_OPT_TCP_KEEPALIVE, true);
+    }
     if (rc == 0 && parse_loopback(config->own_host, &own) && parse_loopback(address, &other)) {
         const nng_sockaddr from = {.s_in = {.sa_family = NNG_AF_INET, .sa_addr = own.s_addr}};
         rc = nng_stream_dialer_set_addr(dialer, NNG_OPT_LOCADDR, &from);
@@ -345,7 +347,9 @@ bool hr_outbound_put(struct hr_outbound *outbound, struct hr_span packet)
         break_off(outbound);
         outbound->unheard_since = 0;
     }
-    outbound->unheard_since = outbound->unheard_since == 0 ? now : outbound->unheard_since;
+    if (outbound->unheard_since == 0) {
+        outbound->unheard_since = now;
+    }
     bool is_queued = queue(outbound, packet, now);
     start_next(outbound);
     (void)pthread_mutex_unlock(&outbound->lock);

@@ -143,7 +143,9 @@ int hr_tls_session_transfer(struct hr_tls_session *session, void *plaintext, siz
 enum hr_tls_fault hr_tls_session_fault(const struct hr_tls_session *session)
 {
     uint32_t flags = mbedtls_ssl_get_verify_result(&session->ssl);
-    flags = flags == UINT32_MAX ? 0 : flags; /* there is no result */
+    if (flags == UINT32_MAX) {
+        flags = 0; /* there is no result */
+    }
     if ((flags & MBEDTLS_X509_BADCERT_NOT_TRUSTED) != 0) {
         return HR_TLS_FAULT_OTHER_CA;
     }

@@ -23,7 +23,9 @@ static bool recalls(struct hr_limiter *limiter, struct hr_id128 id)
 
 static void worsen(uint8_t *accuracy, enum hr_accuracy to)
 {
-    *accuracy = to > *accuracy ? (uint8_t)to : *accuracy;
+    if (to > *accuracy) {
+        *accuracy = (uint8_t)to;
+    }
 }
 
 /* Raises the row's `previous` to what this cell holds of the last period, whether it is closed yet or not. */

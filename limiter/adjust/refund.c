@@ -153,7 +153,9 @@ static uint64_t excess_of(struct hr_limiter *limiter, const struct hr_touched *t
     const struct hr_rule *rule = &touched->version->rule;
     uint64_t units = units_left(touched, age_ns, context), known = hr_state_spent(touched->state, rule, context);
     if (names_window(touched, age_ns, context->now.steady)) {
-        units = window_at(rule, context->now.steady - age_ns) == touched->state->sliding_window.index ? units : 0;
+        if (window_at(rule, context->now.steady - age_ns) != touched->state->sliding_window.index) {
+            units = 0;
+        }
         known = touched->state->sliding_window.current;
     }
     hr_subtract(&known, hr_model_presumed(limiter, touched, context));

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/inline.h"
+#include "base/minmax.h"
 
 static_assert(sizeof(union hr_state) == 24, "the cell layout in memory/table.h depends on this size");
 
@@ -92,7 +93,7 @@ uint64_t hr_state_book(union hr_state *state, const struct hr_rule *rule, uint64
     }
     uint64_t room = hr_algorithm_has_log(rule->algorithm) ? HR_LOG_LIMIT_MAX : HR_COST_MAX;
     hr_subtract(&room, hr_state_spent(state, rule, context));
-    cost = cost < room ? cost : room;
+    cost = hr_min(cost, room);
     if (cost > 0) {
         hr_state_take(state, rule, cost, (struct hr_grant){.counter.hi = (uint64_t)context->booked_prefix << 32},
                       context);

@@ -32,7 +32,9 @@ void hr_bucket_postpone(union hr_state *state, const struct hr_rule *rule, uint6
 {
     const struct hr_u128 most = hr_u128_mul(HR_COST_MAX, rule->period_ns);
     struct hr_u128 least = hr_u128_add(scaled(rule, delay_ns), hr_u128_mul(cost, rule->period_ns));
-    least = hr_u128_le(least, most) ? least : most;
+    if (!hr_u128_le(least, most)) {
+        least = most;
+    }
     state->gcra.arrival = greater(state->gcra.arrival, hr_u128_add(scaled(rule, context->now.steady), least));
 }
 

@@ -144,7 +144,9 @@ bool hr_lease_next_changed(struct hr_lease_pool *pool, struct hr_lease *ret_leas
     }
     struct hr_lease *lease = &pool->leases[index];
     pool->changed_head = lease->next_changed;
-    pool->changed_tail = pool->changed_head == 0 ? 0 : pool->changed_tail;
+    if (pool->changed_head == 0) {
+        pool->changed_tail = 0;
+    }
     lease->is_queued = false;
     *ret_lease = *lease;
     if (lease->is_ended) {

@@ -1,6 +1,7 @@
 /* The algorithm of both counters of a retry budget. Callers set the rule's capacity to hr_retry_budget_capacity. */
 #include "limiter/algorithm/retry_budget.h"
 
+#include "base/minmax.h"
 #include "limiter/algorithm/algorithm.h"
 
 #define STEPS HR_RETRY_BUDGET_STEPS
@@ -45,7 +46,7 @@ static void take(union hr_state *state, const struct hr_rule *rule, uint64_t cos
 /* Returns the units subtracted. */
 static uint64_t subtract(uint32_t *count, uint64_t units)
 {
-    units = units < *count ? units : *count;
+    units = hr_min(units, *count);
     *count -= (uint32_t)units;
     return units;
 }

@@ -49,7 +49,9 @@ static void drop_oldest_block(struct hr_sliding_log *log, struct hr_log_pool *po
     uint32_t index = log->head;
     log->used -= pool->blocks[index].cost_sum;
     log->head = pool->blocks[index].next;
-    log->tail = log->head == 0 ? 0 : log->tail;
+    if (log->head == 0) {
+        log->tail = 0;
+    }
     free_block(pool, index);
 }
 
@@ -227,7 +229,9 @@ static void unlink_block(struct hr_sliding_log *log, struct hr_log_pool *pool, u
     } else {
         pool->blocks[before].next = next;
     }
-    log->tail = log->tail == index ? before : log->tail;
+    if (log->tail == index) {
+        log->tail = before;
+    }
     free_block(pool, index);
 }
 

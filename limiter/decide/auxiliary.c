@@ -23,7 +23,9 @@ bool hr_auxiliary_store(struct hr_bucket_ref bucket, uint64_t mask, struct hr_u1
     struct hr_limiter *limiter = bucket.limiter;
     const struct hr_id128 id = {bucket.id.hi, bucket.id.lo ^ mask};
     struct hr_cell *cell = hr_table_find(&limiter->table, id);
-    cell = cell != NULL || hr_u128_is_zero(value) ? cell : hr_room_insert_cell(limiter, id, bucket.version);
+    if (cell == NULL && !hr_u128_is_zero(value)) {
+        cell = hr_room_insert_cell(limiter, id, bucket.version);
+    }
     if (cell == NULL) {
         return hr_u128_is_zero(value);
     }

@@ -2,6 +2,7 @@
 
 #include "base/defect.h"
 #include "base/inline.h"
+#include "base/minmax.h"
 #include "limiter/decide/counter.h"
 #include "limiter/decide/fast_path.h"
 #include "limiter/decide/loan.h"
@@ -148,7 +149,7 @@ static bool judge_all(struct hr_limiter *limiter, struct hr_resolved *resolved, 
     decision->row_count = resolved->count;
     for (uint32_t i = 0; i < resolved->count; i++) {
         int64_t delay_ms = hr_row_judge(limiter, &resolved->at[i], request, context, &decision->rows[i]);
-        longest_delay_ms = delay_ms > longest_delay_ms ? delay_ms : longest_delay_ms;
+        longest_delay_ms = hr_max(longest_delay_ms, delay_ms);
         all_fit &= resolved->at[i].fits;
         options |= resolved->at[i].terms.options;
     }

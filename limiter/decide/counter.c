@@ -21,7 +21,9 @@ HR_APART static enum hr_err choose_variant(struct hr_limiter *limiter, const str
             return HR_E_FULL;
         }
         touched->penalty = hr_penalty_effect_of(limiter, touched, context);
-        rule = touched->penalty.to_ppm != 0 ? hr_rule_scale(&rule, touched->penalty.to_ppm) : rule;
+        if (touched->penalty.to_ppm != 0) {
+            rule = hr_rule_scale(&rule, touched->penalty.to_ppm);
+        }
     }
     touched->version = hr_versions_variant(&limiter->versions, base, &rule, limiter->sweep.pass);
     return touched->version != NULL ? HR_OK : HR_E_TOO_MANY;

@@ -27,7 +27,9 @@ static uint32_t reduction_ppm(const struct hr_penalty *penalty, uint8_t step)
 {
     uint32_t to_ppm = 0;
     for (uint32_t i = 0; i < penalty->step_count && (i <= step || to_ppm == 0); i++) {
-        to_ppm = penalty->steps[i].action == HR_PENALTY_REDUCE ? penalty->steps[i].to_ppm : to_ppm;
+        if (penalty->steps[i].action == HR_PENALTY_REDUCE) {
+            to_ppm = penalty->steps[i].to_ppm;
+        }
     }
     return to_ppm;
 }

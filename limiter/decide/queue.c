@@ -37,7 +37,9 @@ static uint16_t load_page(struct hr_bucket_queue *queue, uint32_t page)
     for (uint32_t slot = page * HR_QUEUE_PAGE_GAPS + 1; slot <= (page + 1) * HR_QUEUE_PAGE_GAPS; slot++) {
         const struct hr_u128 end = hr_auxiliary_load(numbered(queue->bucket, slot), GAP_END);
         if (hr_u128_is_zero(end)) {
-            free_slot = free_slot != 0 ? free_slot : (uint16_t)slot;
+            if (free_slot == 0) {
+                free_slot = (uint16_t)slot;
+            }
             continue;
         }
         uint32_t at = queue->count++;
@@ -75,7 +77,9 @@ static void load_pages(struct hr_bucket_queue *queue, struct hr_u128 from)
         }
     }
     const uint16_t slot = count > 0 ? load_page(queue, pages[count - 1].slot) : 0;
-    queue->free_slot = slot != 0 ? slot : queue->free_slot;
+    if (slot != 0) {
+        queue->free_slot = slot;
+    }
     queue->first_page_end = count > 0 ? pages[0].end : none;
 }
 
@@ -101,7 +105,9 @@ static bool store_gap(const struct hr_bucket_queue *queue, struct hr_gap gap)
     struct hr_u128 page_end = gap.end;
     for (const struct hr_gap *other = queue->gaps; other < queue->gaps + queue->count; other++) {
         bool is_beside = other->slot != gap.slot && page_of(other->slot) == page_of(gap.slot);
-        page_end = is_beside ? hr_u128_max(page_end, other->end) : page_end;
+        if (is_beside) {
+            page_end = hr_u128_max(page_end, other->end);
+        }
     }
     return hr_auxiliary_store(numbered(queue->bucket, page_of(gap.slot)), PAGE_END, page_end) &&
            hr_auxiliary_store(numbered(queue->bucket, gap.slot), GAP_BEGIN, gap.begin) &&
@@ -173,7 +179,9 @@ struct hr_u128 hr_bucket_queue_undo(struct hr_bucket_queue *queue)
     for (uint32_t i = queue->count + 1; i-- > 0 && !hr_u128_is_zero(left);) {
         const struct hr_u128 top = hr_u128_min(used, queue->gaps[i].end);
         const struct hr_u128 freed = hr_u128_min(left, hr_u128_sub_floor(top, queue->gaps[i].begin));
-        used = hr_u128_is_zero(freed) ? used : hr_u128_sub_floor(top, freed);
+        if (!hr_u128_is_zero(freed)) {
+            used = hr_u128_sub_floor(top, freed);
+        }
         left = hr_u128_sub_floor(left, freed);
     }
     (void)hr_auxiliary_store(queue->bucket, USED, used);

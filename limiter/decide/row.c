@@ -179,7 +179,9 @@ HR_APART int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_tou
     }
     context->clock = &touched->version->clock;
     int64_t wait_ms = touched->is_too_late ? 0 : level_retry_ms(touched, context);
-    wait_ms = wait_ms == HR_NEVER_MS ? wait_ms : hr_max(wait_ms, queue_retry_ms(limiter, touched, context));
+    if (wait_ms != HR_NEVER_MS) {
+        wait_ms = hr_max(wait_ms, queue_retry_ms(limiter, touched, context));
+    }
     wait_ms = hr_counter_wait_ms(limiter, touched, wait_ms);
     if (touched->is_presumed && (wait_ms == HR_NEVER_MS || wait_ms > HR_LOOSE_RETRY_MS)) {
         wait_ms = HR_LOOSE_RETRY_MS;

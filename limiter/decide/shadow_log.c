@@ -40,7 +40,9 @@ uint64_t hr_shadow_log_add(struct hr_shadow_log *log, struct hr_shadow_check che
     }
     log->entries[++log->count & log->mask] = (struct hr_shadow_entry){check, chain->latest};
     chain->latest = log->count;
-    chain->latest_denial = check.is_charged ? chain->latest_denial : log->count;
+    if (!check.is_charged) {
+        chain->latest_denial = log->count;
+    }
     return log->count;
 }
 

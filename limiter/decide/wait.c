@@ -77,7 +77,9 @@ HR_APART struct hr_turn hr_wait_turn(struct hr_limiter *limiter, const struct hr
     struct hr_version *base = hr_limiter_base(limiter, touched->version);
     if (base->queued_until != 0 && base->queued_until <= limiter->now.steady) {
         base->queued_until = 0;
-        base->path = base->path == HR_PATH_CROSS_SHARD ? hr_limit_path(touched->limit) : base->path;
+        if (base->path == HR_PATH_CROSS_SHARD) {
+            base->path = hr_limit_path(touched->limit);
+        }
     }
     if (!can_queue(touched->version) || touched->cost == 0 || touched->cost > touched->version->rule.capacity) {
         return (struct hr_turn){0};

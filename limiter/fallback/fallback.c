@@ -94,7 +94,9 @@ static enum hr_err look_up(struct hr_limiter *limiter, struct hr_counter counter
     counter.id.lo ^= hr_defect(FALLBACK_BLIND);
     struct hr_resolved resolved;
     enum hr_err err = hr_resolve_part(limiter, &resolved, (struct hr_counters){&counter, 1});
-    err = err != HR_OK ? err : hr_counter_open_all(limiter, &resolved, &peek, &context);
+    if (err == HR_OK) {
+        err = hr_counter_open_all(limiter, &resolved, &peek, &context);
+    }
     if (err != HR_OK) {
         return err;
     }
@@ -140,7 +142,9 @@ struct allowance {
  * A lifetime's allowance lasts for a month, or else each outage would leave less for all later ones. */
 static struct hr_rule slowed(struct hr_rule rule, uint32_t parts)
 {
-    rule.unit = rule.unit == HR_LIFETIME ? HR_MONTH : rule.unit;
+    if (rule.unit == HR_LIFETIME) {
+        rule.unit = HR_MONTH;
+    }
     rule.zone = NULL;
     rule.zone_name = HR_SPAN("");
     if (rule.rate > 0 && rule.period_ns <= (uint64_t)HR_PERIOD_NS_MAX / parts) {
@@ -269,7 +273,9 @@ enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr
         allowance_of(&known.rule, view, hr_min(known.row.remaining, known.rule.capacity));
     struct hr_resolved resolved;
     err = touch(limiter, &resolved, version, counter, &allowance);
-    err = err != HR_OK ? err : decide(limiter, &resolved, &with_cost, &allowance, ret_result);
+    if (err == HR_OK) {
+        err = decide(limiter, &resolved, &with_cost, &allowance, ret_result);
+    }
     if (err == HR_OK) {
         show_known(&known.row, &known.rule, &ret_result->row);
         ret_result->delay_ms = hr_max(ret_result->delay_ms, known.delay_ms);

@@ -8,6 +8,7 @@
 #ifndef HR_LIMITER_HOT_BLOCK_H
 #define HR_LIMITER_HOT_BLOCK_H
 
+#include "base/minmax.h"
 #include "limiter/algorithm/gcra.h"
 #include "limiter/limiter.h"
 #include "limiter/policy/terms.h"
@@ -86,8 +87,10 @@ enum hr_hot_verdict hr_hot_block_judge(const struct hr_hot_block *block, const s
 
 static inline void hr_hot_block_note_demand(struct hr_hot_block *block, uint64_t cost)
 {
-    block->demanded = block->demanded < HR_COST_MAX ? block->demanded + cost : block->demanded;
-    block->largest_cost = cost > block->largest_cost ? cost : block->largest_cost;
+    if (block->demanded < HR_COST_MAX) {
+        block->demanded = block->demanded + cost;
+    }
+    block->largest_cost = hr_max(block->largest_cost, cost);
 }
 
 /* presume lowers only the level, for a request that goes to the owner of an exhausted bucket. It takes one unit of a

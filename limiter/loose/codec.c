@@ -160,7 +160,9 @@ static bool write_record(const struct hr_usage_pool *pool, uint32_t index, bool 
     }
     for (uint32_t region = 0; region < pool->regions.count; region++) {
         struct hr_usage_totals totals = hr_usage_totals(record, region);
-        totals.generation = has_generations ? totals.generation : 0;
+        if (!has_generations) {
+            totals.generation = 0;
+        }
         if (hr_defect(USAGE_LOST) && region == pool->regions.self) {
             totals.spent -= record->unreported;
         }

@@ -25,7 +25,9 @@ static uint64_t part_of(const struct hr_usage_counter *counter, const struct hr_
         rest -= covered;
         all += shares->of[region];
         spare += shares->of[region] - covered;
-        own = region == taker ? covered : own;
+        if (region == taker) {
+            own = covered;
+        }
     }
     return own + (spare == 0 ? scale_up(rest, own, all) : scale_up(rest, shares->of[taker] - own, spare));
 }
@@ -57,7 +59,9 @@ bool hr_usage_from_strict(struct hr_limiter *limiter, const struct hr_strict_usa
         return true;
     }
     struct hr_cell *cell = hr_table_find(&limiter->table, usage->id);
-    cell = cell != NULL ? cell : hr_room_insert_cell(limiter, usage->id, version);
+    if (cell == NULL) {
+        cell = hr_room_insert_cell(limiter, usage->id, version);
+    }
     if (cell == NULL || !hr_usage_is_on(&limiter->usage) ||
         !hr_limiter_is_of_limit(limiter, hr_cell_update(limiter, cell, &context), version)) {
         return false;

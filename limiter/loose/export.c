@@ -170,7 +170,9 @@ static const struct hr_counter_snapshot *snapshot_of(struct hr_limiter *limiter,
         (struct hr_counter_snapshot){.algorithm = (uint8_t)version->rule.algorithm, .saved_at = limiter->now.steady};
     hr_context_select(&context, version);
     hr_algorithm(version->rule.algorithm)->save(&cell->state, &version->rule, &context, snapshot);
-    snapshot->entry_count = has_entries ? snapshot->entry_count : 0;
+    if (!has_entries) {
+        snapshot->entry_count = 0;
+    }
     hr_usage_save(&limiter->usage, cell, snapshot);
     return snapshot;
 }

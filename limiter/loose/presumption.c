@@ -44,7 +44,9 @@ static bool divide_parts(const struct hr_usage_counter *counter, uint8_t regions
         units[region] = has(regions, region) ? hr_usage_excess(totals.spent, totals.refunded) : 0;
         sum += units[region];
         of_wanted += has(wanted, region) ? units[region] : 0;
-        rest = has(observed, region) ? hr_usage_excess(rest, estimate_of(counter)->regions[region].part) : rest;
+        if (has(observed, region)) {
+            rest = hr_usage_excess(rest, estimate_of(counter)->regions[region].part);
+        }
     }
     if (of_wanted == 0 && observed == 0) {
         return false;

@@ -27,7 +27,9 @@ static void advance_round(const struct hr_usage_counter *counter)
         record->pending = record->queued = record->overdue = record->awaited = record->late = 0;
     } else if (is_round_over(counter)) {
         record->late = record->awaited;
-        record->pending = record->late != 0 || hr_defect(REFUNDS_PILE_UP) ? record->pending : record->queued;
+        if (record->late == 0 && !hr_defect(REFUNDS_PILE_UP)) {
+            record->pending = record->queued;
+        }
         record->overdue = record->late != 0 ? (uint32_t)hr_min(record->pending - record->queued, UINT32_MAX) : 0;
         if (record->queued > 0) {
             begin_round(counter);

@@ -48,7 +48,9 @@ void hr_relearn_units(struct hr_usage_counter *counter, const struct hr_usage_re
     const uint32_t self = counter->pool->regions.self;
     const struct hr_usage_totals own = hr_usage_totals(record, self), yours = report->yours;
     uint64_t lost = 0, orphans = hr_usage_totals_net(hr_usage_totals(theirs, hr_usage_orphans(counter->pool)));
-    orphans = hr_defect(ORPHANS_UNSHARED) ? 0 : orphans;
+    if (hr_defect(ORPHANS_UNSHARED)) {
+        orphans = 0;
+    }
     if (was_forgotten) { /* it may have refunded another region's units, which that region then leaves out too */
         orphans += report->totals.refunded;
     }
@@ -108,7 +110,9 @@ void hr_relearn_state(struct hr_usage_counter *counter, const struct hr_counter_
     takes_ages &= (!has_log || hr_log_pool_available(context->logs) >= 2) && !hr_defect(AGES_LOST);
     copy.id = counter->cell->id;
     copy.period_ns = rule->period_ns;
-    copy.entry_count = takes_ages ? copy.entry_count : 0;
+    if (!takes_ages) {
+        copy.entry_count = 0;
+    }
     if (hr_algorithm_is_bucket(rule->algorithm) || !hr_algorithm(rule->algorithm)->is_valid(&copy)) {
         return;
     }

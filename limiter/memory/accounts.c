@@ -85,7 +85,9 @@ enum hr_memory_level hr_limiter_memory_level(struct hr_limiter *limiter)
     enum hr_memory_level level = HR_MEMORY_AMPLE;
     for (enum hr_pool pool = 0; pool < HR_POOL_RESERVES; pool++) {
         enum hr_memory_level own = hr_budget_level(&limiter->budget, pool, hr_limiter_pool_use(limiter, pool));
-        level = own > level ? own : level;
+        if (own > level) {
+            level = own;
+        }
     }
     return level;
 }

@@ -56,7 +56,9 @@ uint16_t hr_budget_open(struct hr_budget *budget, uint32_t *from)
     while (++*from < budget->account_count_max) {
         if (is_free(budget, *from)) {
             budget->accounts[*from] = (struct hr_account){.is_open = true};
-            budget->account_count = *from < budget->account_count ? budget->account_count : *from + 1;
+            if (*from >= budget->account_count) {
+                budget->account_count = *from + 1;
+            }
             return (uint16_t)*from;
         }
     }
@@ -92,7 +94,9 @@ static void survey(struct hr_budget *budget, enum hr_pool pool, struct hr_pool_u
         sums.evictable += account->retention == HR_RETAIN_HEAVY ? held[i] : 0;
         if (account->retention == HR_RETAIN_HEAVY && account->is_flooded[pool]) {
             sums.flooded += held[i];
-            sums.victim = held[i] > held[sums.victim] ? (uint16_t)i : sums.victim;
+            if (held[i] > held[sums.victim]) {
+                sums.victim = (uint16_t)i;
+            }
         }
     }
     sums.is_tight = use.max - use.used + sums.spare <= use.max / TIGHT_FREE;

@@ -116,7 +116,9 @@ HR_APART void hr_cell_move_anchor(struct hr_limiter *limiter, struct hr_cell *ce
     }
     if ((cell->flags & HR_CELL_USAGE) != 0) { /* the regions' totals move with the period */
         struct hr_usage *record = hr_usage_at(&limiter->usage, hr_usage_find(&limiter->usage, cell->id));
-        record->period = record->period == cell->state.quota.period ? moved.period : record->period;
+        if (record->period == cell->state.quota.period) {
+            record->period = moved.period;
+        }
     }
     const int64_t period = cell->state.quota.period;
     cell->state.quota = moved;

@@ -66,7 +66,9 @@ static void consider(struct hr_limiter *limiter, struct sample *sample, struct h
         capacity = limiter->set->limits[version->limit].penalty->steps[0].after;
         spent += hr_strikes_is_sanctioned(&cell->state.strikes) ? capacity : 0;
     }
-    spent = spent > 0 && (cell->flags & HR_CELL_HALF_SPENT) != 0 ? capacity : spent;
+    if (spent > 0 && (cell->flags & HR_CELL_HALF_SPENT) != 0) {
+        spent = capacity;
+    }
     if (sample->count++ == 0 ||
         !hr_u128_le(hr_u128_mul(sample->spent, capacity), hr_u128_mul(spent, sample->capacity))) {
         sample->least = cell;

@@ -53,7 +53,9 @@ static uint64_t forgotten_s(const struct hr_limiter *limiter, const struct hr_ve
 {
     const uint64_t memory = get(limiter, version, KIND_MEMORY);
     uint64_t since_s = memory % 2 == 1 ? memory / 2 : UINT64_MAX;
-    since_s = version->durability == HR_MEMORY ? hr_min(since_s, loaded_s_of(limiter)) : since_s;
+    if (version->durability == HR_MEMORY) {
+        since_s = hr_min(since_s, loaded_s_of(limiter));
+    }
     const uint64_t lost_s = (uint64_t)hr_estimates_memory_lost_at(&limiter->estimates, version->is_loose);
     const uint64_t region = version->is_loose ? ALL_REGIONS : limiter->estimates.region;
     return hr_max(hr_marks_get(limiter->estimates.marks, key_in(region, version, KIND_FORGOTTEN)),

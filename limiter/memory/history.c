@@ -137,7 +137,9 @@ static void commit_version(struct hr_limiter *limiter, struct hr_version *versio
         struct hr_account *account = &limiter->budget.accounts[version->account];
         history = history_of(limiter, version);
         account->marked_evicted = account->evicted;
-        account->marked_refused = is_shadow(limiter, version) ? account->refused : account->marked_refused;
+        if (is_shadow(limiter, version)) {
+            account->marked_refused = account->refused;
+        }
         hr_exposure_commit(limiter, version);
         limiter->history.due_s = hr_min(limiter->history.due_s, (uint64_t)version->clock.current.end_s);
     } else if (version->is_deleted) {
@@ -200,7 +202,9 @@ void hr_history_qualify(struct hr_limiter *limiter, struct hr_version *version, 
     bool is_last_doubtful = mixed_s >= last_s || (int64_t)history.at[UNKEPT] >= begin_s;
     row->lacks_previous =
         is_mixed || (row->previous == 0 && (is_last_doubtful || (int64_t)~history.at[BORN] >= begin_s));
-    row->previous = row->lacks_previous ? 0 : row->previous;
+    if (row->lacks_previous) {
+        row->previous = 0;
+    }
     if (is_mixed || (int64_t)history.at[LOST] > hr_max(begin_s, (int64_t)0)) {
         row->accuracy.used = HR_ACCURACY_LOSS;
     }

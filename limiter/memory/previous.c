@@ -27,7 +27,9 @@ static void move_totals(struct hr_limiter *limiter, struct hr_id128 from, int64_
 {
     uint32_t index = hr_usage_rename(&limiter->usage, from, to->id);
     struct hr_usage *record = hr_usage_at(&limiter->usage, index);
-    record->period = record->period == period ? to->state.quota.period : record->period;
+    if (record->period == period) {
+        record->period = to->state.quota.period;
+    }
     to->flags |= HR_CELL_USAGE;
     if (!hr_defect(PREVIOUS_UNSENT)) {
         const struct hr_usage_counter counter = {.pool = &limiter->usage, .record = record, .index = index};
@@ -176,7 +178,9 @@ struct hr_id128 hr_previous_id_at(struct hr_limiter *limiter, struct hr_version 
     struct hr_context context = hr_limiter_context(limiter, limiter->now);
     const struct hr_rule *rule = &version->rule;
     const struct hr_cell *cell = hr_cell_find(limiter, id, &context);
-    cell = cell != NULL ? cell : hr_cell_find(limiter, hr_previous_id(id), &context);
+    if (cell == NULL) {
+        cell = hr_cell_find(limiter, hr_previous_id(id), &context);
+    }
     union hr_state state = cell != NULL ? cell->state : (union hr_state){.quota = {0}};
     hr_context_select(&context, version);
     if (hr_unit_is_anchored(rule->unit)) {

@@ -130,7 +130,9 @@ static struct hr_cell *gallop(const struct hr_table *table, struct hr_cell *cell
         left -= stride;
         stride *= 2;
     }
-    left = stride <= left ? stride - 1 : left;
+    if (stride <= left) {
+        left = stride - 1;
+    }
     while (left > 0) {
         uint64_t half = left / 2;
         bool is_later = is_before(table, cell + half, id);
@@ -565,7 +567,9 @@ struct hr_table_erased hr_table_erase_where(struct hr_table *table, const struct
             erased.count++;
             continue;
         }
-        to = to == cell ? to : &table->cells[hr_max((uint64_t)(to - table->cells), home_of(table, cell->id))];
+        if (to != cell) {
+            to = &table->cells[hr_max((uint64_t)(to - table->cells), home_of(table, cell->id))];
+        }
         if (to != cell) {
             *to = *cell;
             *cell = (struct hr_cell){.version = 0};
@@ -574,7 +578,9 @@ struct hr_table_erased hr_table_erase_where(struct hr_table *table, const struct
             break;
         }
         to++;
-        erased.next = is_walked ? to : erased.next;
+        if (is_walked) {
+            erased.next = to;
+        }
     }
     erased.end = cell;
     table->count -= erased.count;

@@ -168,7 +168,9 @@ static struct hr_override_entry *evict(struct hr_override_table *overrides, cons
     struct hr_override_index *index = &overrides->indexes[hr_override_segment_of(entry->id)];
     struct hr_override_entry *all = entries_of(overrides, hr_override_segment_of(entry->id)), *first = all;
     for (uint32_t i = 1; i < HR_OVERRIDE_SEGMENT_MAX; i++) {
-        first = ends_before(&all[i], first) ? &all[i] : first;
+        if (ends_before(&all[i], first)) {
+            first = &all[i];
+        }
     }
     bool is_refused = ends_before(entry, first);
     overrides->table.dropped += hr_override_is_current(is_refused ? entry : first, now);
@@ -194,7 +196,9 @@ static void put(struct hr_override_table *overrides, struct hr_override_entry *p
         place = &entries_of(overrides, number)[segment->count];
         add_to_index(&overrides->indexes[number], entry->id, segment->count);
     } else {
-        place = place != NULL ? place : evict(overrides, entry, now);
+        if (place == NULL) {
+            place = evict(overrides, entry, now);
+        }
         if (place == NULL) {
             return;
         }

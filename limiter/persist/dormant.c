@@ -60,7 +60,9 @@ static void flip_cell(struct hr_limiter *limiter, struct hr_cell *cell, const st
     hr_usage_restore(&limiter->usage, cell, flipped, context->now.steady);
     hr_limiter_decode_snapshot(flipped, version, 0, context, &cell->state);
     hr_merge_restore_recent(limiter, cell, version, flipped);
-    reserved.period = hr_limiter_keeps_calendar(flipped, cell) ? reserved.period : HR_RESERVE_NO_PERIOD;
+    if (!hr_limiter_keeps_calendar(flipped, cell)) {
+        reserved.period = HR_RESERVE_NO_PERIOD;
+    }
     hr_cell_follow_scope(limiter, cell, *context);
     hr_limiter_charge_reserved(cell, version, reserved, context);
     if ((before.flags & HR_CELL_OUTSTANDING) != 0) {
@@ -126,7 +128,9 @@ static void keep_under(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     const struct hr_version retired = *left;
     left->is_retired = false;
     left->clock.is_zone_absent = left->clock.absent_zone_digest != 0;
-    left->rule.period_ns = left->clock.absent_zone_digest != 0 ? left->clock.absent_zone_digest : left->rule.period_ns;
+    if (left->clock.absent_zone_digest != 0) {
+        left->rule.period_ns = left->clock.absent_zone_digest;
+    }
     keep_cell(limiter, cell, context);
     (void)hr_cell_drop_note(limiter, cell); /* the debt log must not refer to a retired version */
     *left = retired;

@@ -97,7 +97,9 @@ bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t co
     if (cost <= reserve->left || hr_defect(MARK_EARLY)) {
         return true;
     }
-    reserve->cost = reserve->is_wanted && reserve->cost > cost ? reserve->cost : cost;
+    if (!reserve->is_wanted || reserve->cost <= cost) {
+        reserve->cost = cost;
+    }
     reserve->ran_dry |= reserve->is_wanted || reserve->asked > 0;
     /* waiting requests ask again after each batch, so the sum starts again then */
     reserve->awaited = hr_min(UINT64_MAX / 2, (reserve->batch == pool->batch ? reserve->awaited : 0) + cost);
@@ -159,7 +161,9 @@ void hr_reserve_take(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost
     }
     reserve->left -= cost;
     reserve->used_s = (uint8_t)(now / HR_NS_PER_S);
-    reserve->cost = reserve->is_wanted ? reserve->cost : cost;
+    if (!reserve->is_wanted) {
+        reserve->cost = cost;
+    }
     if (runs_low(reserve)) {
         request_raise(pool, index);
     }
@@ -171,7 +175,9 @@ uint32_t hr_reserve_next_wanted(struct hr_reserve_pool *pool)
     uint32_t index = pool->wanted_head;
     if (index != 0) {
         pool->wanted_head = pool->reserves[index].next;
-        pool->wanted_tail = pool->wanted_head == 0 ? 0 : pool->wanted_tail;
+        if (pool->wanted_head == 0) {
+            pool->wanted_tail = 0;
+        }
         pool->is_urgent &= pool->wanted_head != 0;
         pool->reserves[index].is_queued = false;
     }
@@ -239,7 +245,9 @@ static void finish_raise(struct hr_reserve_pool *pool, uint32_t index, bool is_s
 {
     struct hr_reserve *reserve = &pool->reserves[index];
     reserve->left += is_stored && !reserve->is_void ? reserve->asked : 0;
-    reserve->raised_at = is_stored ? now : reserve->raised_at;
+    if (is_stored) {
+        reserve->raised_at = now;
+    }
     reserve->used_s = (uint8_t)(now / HR_NS_PER_S);
     if (!is_stored || reserve->is_void) { /* the retry follows at once, and would double the chunk */
         reserve->chunk -= reserve->chunk / 2;
@@ -249,7 +257,9 @@ static void finish_raise(struct hr_reserve_pool *pool, uint32_t index, bool is_s
     /* a request that arrived during the raise is not covered */
     bool is_short = reserve->is_wanted && reserve->cost > reserve->left;
     reserve->is_wanted = false;
-    reserve->awaited = is_short ? reserve->awaited : 0;
+    if (!is_short) {
+        reserve->awaited = 0;
+    }
     pool->is_urgent |= is_short;
     if (is_short || !is_stored || runs_low(reserve)) {
         request_raise(pool, index);

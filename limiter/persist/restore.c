@@ -149,7 +149,9 @@ void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version
     /* Without debt, the former owner cannot have spent more than was left, or than its terms have allowed since. A
      * bucket may also have had a fraction of a token. */
     uint64_t left = hr_state_remaining(&cell->state, rule, context) + hr_algorithm_is_bucket(rule->algorithm);
-    left = reserved.may_owe || version->has_terms || version->base != 0 ? units : left;
+    if (reserved.may_owe || version->has_terms || version->base != 0) {
+        left = units;
+    }
     hr_usage_note_earlier(cell, version, hr_min(units, left), context);
     (void)hr_state_book(&cell->state, rule, hr_min(units, left), context);
 }

@@ -338,7 +338,9 @@ const char *hr_amount_ambiguity(struct hr_span text)
     if (ambiguity != NULL) {
         return ambiguity;
     }
-    period = is_rate ? period : text;
+    if (!is_rate) {
+        period = text;
+    }
     (void)take_number(&period, &number); /* optional, as in "100/M" */
     if (hr_span_equal(trim(period), HR_SPAN("M"))) {
         return "M may mean minutes or months; write min, or month in a quota";

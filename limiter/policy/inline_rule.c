@@ -26,7 +26,9 @@ static uint64_t rounded(uint64_t number)
 static struct hr_rule indexed_rule(const struct hr_version *version)
 {
     struct hr_rule rule = version->rule;
-    rule.capacity = version->is_shared ? rounded(rule.capacity) : rule.capacity;
+    if (version->is_shared) {
+        rule.capacity = rounded(rule.capacity);
+    }
     return rule;
 }
 

@@ -36,22 +36,24 @@ uint64_t hr_limit_fields_of(const struct hr_limit *limit)
 /* `throttle` calls this for each request. The compiler drops the terms of the fast fields. */
 const char *hr_limit_field_not_fast(const struct hr_limit *limit)
 {
-    const char *found = NULL;
-#define X(value, key, is_set, ...) found = found == NULL && !hr_limit_fields[value].is_fast && (is_set) ? (key) : found;
+#define X(value, key, is_set, ...)                     \
+    if (!hr_limit_fields[value].is_fast && (is_set)) { \
+        return key;                                    \
+    }
     HR_LIMIT_FIELD_LIST(X)
 #undef X
-    return found;
+    return NULL;
 }
 
 const char *hr_limit_field_not_hot(const struct hr_limit *limit)
 {
-    const char *found = NULL;
-#define X(value, key, is_set, ...)                                                                                 \
-    found = found == NULL && !hr_limit_fields[value].is_fast && !hr_limit_fields[value].is_hot && (is_set) ? (key) \
-                                                                                                           : found;
+#define X(value, key, is_set, ...)                                                       \
+    if (!hr_limit_fields[value].is_fast && !hr_limit_fields[value].is_hot && (is_set)) { \
+        return key;                                                                      \
+    }
     HR_LIMIT_FIELD_LIST(X)
 #undef X
-    return found;
+    return NULL;
 }
 
 uint64_t hr_limit_field_value(const struct hr_limit *limit, enum hr_limit_field field)

@@ -6,6 +6,7 @@
 #include "base/bump.h"
 #include "base/hash.h"
 #include "base/load.h"
+#include "base/minmax.h"
 #include "limiter/policy/match.h"
 
 static uint32_t power_of_two_above(uint32_t count)
@@ -192,7 +193,7 @@ static void prefer_values(const struct hr_limit_set *set, const struct hr_condit
     uint32_t attribute = name_entry(set, condition->attribute)->number, most = 0;
     for (uint32_t i = 0; i < condition->pattern_count; i++) {
         uint32_t shared_by = value_entry(set, attribute, condition->patterns[i].text)->shared_by;
-        most = shared_by > most ? shared_by : most;
+        most = hr_max(most, shared_by);
     }
     if (most < best->shared_by) {
         *best = (struct index_key){.values = condition, .shared_by = most};
@@ -392,7 +393,10 @@ static void point_to_texts(const struct hr_limit_set *set, const struct hr_limit
          when++) {
         struct hr_set_entry *name = name_entry(set, when->attribute);
         name->text = when->attribute;
-        for (uint32_t i = 0, count = requires_values(when) ? when->pattern_count : 0; i < count; i++) {
+        if (!requires_values(when)) {
+            continue;
+        }
+        for (uint32_t i = 0; i < when->pattern_count; i++) {
             value_entry(set, name->number, when->patterns[i].text)->text = when->patterns[i].text;
         }
     }

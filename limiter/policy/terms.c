@@ -87,6 +87,8 @@ struct hr_terms hr_terms_read(struct hr_le_reader *in)
     terms.options = (flags & HAS_OPTIONS) != 0 ? hr_le_read_u8(in) : 0;
     in->failed |= flags != flags_of(&terms) || terms.options > HR_TERM_OPTIONS || terms.cost > HR_COST_MAX ||
                   terms.anchor_day > 31 || terms.amount > HR_COST_MAX;
-    terms.amount = terms.has_amount && hr_defect(AMOUNT_LOST) ? HR_COST_MAX : terms.amount;
+    if (terms.has_amount && hr_defect(AMOUNT_LOST)) {
+        terms.amount = HR_COST_MAX;
+    }
     return terms;
 }

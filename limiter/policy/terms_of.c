@@ -78,12 +78,16 @@ static enum hr_err compute_cost(const struct hr_limit *limit, const struct hr_co
             return attribute_error(limit, cost->from[i], HR_SPAN(" gives the cost, but is not a whole number"),
                                    ret_fault);
         }
-        factor = settling == NULL ? factor : actual_of(settling, cost->from[i], factor);
+        if (settling != NULL) {
+            factor = actual_of(settling, cost->from[i], factor);
+        }
         uint64_t product =
             hr_u128_saturate(hr_u128_mul(cost->weights == NULL ? total : cost->weights[i], factor), TOO_LARGE);
         total = cost->weights == NULL ? product : hr_min(total + product, TOO_LARGE);
     }
-    total = cost->max != 0 && total > cost->max ? cost->max : total;
+    if (cost->max != 0 && total > cost->max) {
+        total = cost->max;
+    }
     if (total == TOO_LARGE) {
         return attribute_error(limit, cost->from[0], HR_SPAN(" gives a cost above 2^53 - 1"), ret_fault);
     }
@@ -137,7 +141,9 @@ enum hr_err hr_terms_settle(const struct hr_limit *limit, struct hr_staged *stag
             return err;
         }
     }
-    terms->cost = terms->has_cost ? terms->cost : 1;
+    if (!terms->has_cost) {
+        terms->cost = 1;
+    }
     terms->has_cost = true;
     terms->cost = request->is_refund ? terms->cost - hr_min(actual, terms->cost) : actual - hr_min(actual, terms->cost);
     return terms->cost > 0 ? HR_OK : HR_E_NOT_FOUND;
@@ -211,7 +217,9 @@ static bool is_in_canary(const struct hr_limit *limit, const struct hr_staged *s
     uint64_t hash = hr_plain_hash(limit->name.at, limit->name.bytes, 0);
     for (uint32_t k = 0; k < limit->key_count; k++) {
         const struct hr_span *value = hr_staged_key_of(staged, limit, limit->key[k]);
-        hash = value != NULL ? hr_plain_hash(value->at, value->bytes, hash) : hash;
+        if (value != NULL) {
+            hash = hr_plain_hash(value->at, value->bytes, hash);
+        }
     }
     return hash % HR_PPM < limit->canary_ppm;
 }
@@ -261,10 +269,16 @@ enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *st
     };
     enum hr_err err = read_amount(limit, staged, &terms, ret_fault);
     if (purpose == HR_FOR_CHECK || purpose == HR_FOR_CHARGE) {
-        err = err != HR_OK ? err : read_cost(limit, staged, &terms, ret_fault);
-        err = err != HR_OK ? err : read_anchor_day(limit, staged, &terms, ret_fault);
+        if (err == HR_OK) {
+            err = read_cost(limit, staged, &terms, ret_fault);
+        }
+        if (err == HR_OK) {
+            err = read_anchor_day(limit, staged, &terms, ret_fault);
+        }
     } else if (purpose == HR_FOR_USAGE) {
-        err = err != HR_OK ? err : read_anchor_day(limit, staged, &terms, ret_fault);
+        if (err == HR_OK) {
+            err = read_anchor_day(limit, staged, &terms, ret_fault);
+        }
     }
     if (err == HR_OK) {
         *ret_terms = terms;

@@ -187,7 +187,9 @@ static struct hr_version new_version(const struct hr_limit *limit, const struct 
         .is_loose = hr_limit_is_loose(limit),
     };
     version.shape = (uint32_t)version.key_shape.lo & ~HR_SHAPE_REGIONAL;
-    version.shape = version.shape != 0 ? version.shape : ~HR_SHAPE_REGIONAL; /* without a key; 0 would match any */
+    if (version.shape == 0) {
+        version.shape = ~HR_SHAPE_REGIONAL; /* without a key; 0 would match any */
+    }
     version.shape |= limit->scope == HR_SCOPE_GLOBAL ? 0 : HR_SHAPE_REGIONAL;
     version.keyless_id = hr_keyed_hash(&version.name_key, "", 0);
     if (has_allocations && hr_limit_is_strict(limit)) {
@@ -269,7 +271,9 @@ static uint16_t assign_version(struct hr_versions *versions, const struct hr_ver
     }
     uint16_t fresh = take_free(versions, free_from);
     versions->versions[fresh] = *version;
-    versions->end = fresh < versions->end ? versions->end : fresh + 1U;
+    if (fresh >= versions->end) {
+        versions->end = fresh + 1U;
+    }
     if (*slot != 0) {
         versions->versions[fresh].tally = old->tally;
         versions->versions[fresh].account = old->account;

@@ -15,6 +15,7 @@
 #include "base/bump.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "base/units.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/persist/snapshot.h"
@@ -98,8 +99,10 @@ static inline uint64_t hr_version_calendar(const struct hr_version *version)
 static inline void hr_version_note_queue(struct hr_version *base, hr_ns now, int64_t for_ms)
 {
     hr_ns until = for_ms < (INT64_MAX - now) / HR_NS_PER_MS ? now + for_ms * HR_NS_PER_MS : INT64_MAX;
-    base->queued_until = until > base->queued_until ? until : base->queued_until;
-    base->path = base->path == HR_PATH_FAST ? HR_PATH_CROSS_SHARD : base->path;
+    base->queued_until = hr_max(base->queued_until, until);
+    if (base->path == HR_PATH_FAST) {
+        base->path = HR_PATH_CROSS_SHARD;
+    }
 }
 
 /* Copies the options that may change without a new version. */

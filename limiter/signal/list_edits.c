@@ -326,11 +326,15 @@ static int64_t covered_until(const struct hr_list_edits *edits, const struct hr_
     int64_t until = 0;
     const struct hr_list_edit key = key_of(list->name, entry);
     for (struct range range = spellings_of(edits, key); range.at < range.end; range.at++) {
-        until = range.at->spelling == key.spelling ? until : hr_max(until, range.at->added_until);
+        if (range.at->spelling != key.spelling) {
+            until = hr_max(until, range.at->added_until);
+        }
     }
     for (int bits = 0; network->family_bytes != 0 && bits < network->prefix_bits; bits++) {
         const struct hr_list_edit *wider = find_network(edits, list->name, *network, bits);
-        until = wider == NULL ? until : hr_max(until, wider->added_until);
+        if (wider != NULL) {
+            until = hr_max(until, wider->added_until);
+        }
     }
     return until;
 }

@@ -93,7 +93,9 @@ static void apply(struct hr_signal_states *signals, struct hr_signal_state *stat
 void hr_signals_merge(struct hr_signal_states *signals, uint32_t signal, struct hr_signal_change change)
 {
     struct hr_signal_state *state = &signals->all[signal];
-    change.value = state->spec->kind == HR_SIGNAL_GAUGE ? change.value : 0;
+    if (state->spec->kind != HR_SIGNAL_GAUGE) {
+        change.value = 0;
+    }
     bool is_newer = change.version != state->change.version && !(hr_defect(GAUGE_HIGHEST) && change.value != 0)
                         ? change.version > state->change.version
                         : change.value > state->change.value;

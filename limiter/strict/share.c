@@ -193,8 +193,12 @@ void hr_escrow_ask(struct hr_escrow *escrow, uint64_t cost)
 void hr_escrow_ask_again(struct hr_escrow *escrow, uint64_t cost)
 {
     bool fits = hr_escrow_fits(escrow, cost), waits = hr_escrow_waits(escrow, cost);
-    escrow->denied = !fits && !waits && cost > escrow->denied ? cost : escrow->denied;
-    escrow->waiting = waits && cost > escrow->waiting ? cost : escrow->waiting;
+    if (!fits && !waits && cost > escrow->denied) {
+        escrow->denied = cost;
+    }
+    if (waits && cost > escrow->waiting) {
+        escrow->waiting = cost;
+    }
     escrow->wants_notice |= !fits || hr_escrow_remaining(escrow) - cost < escrow->low;
     escrow->wants_notice |= escrow->renew_used > 0 && escrow->used + cost > escrow->renew_used;
 }

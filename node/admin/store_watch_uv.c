@@ -7,7 +7,9 @@ void hr_store_watch_result(struct hr_store_watch *watch, const struct hr_store_r
     watch->failures += result->err != HR_OK;
     watch->disk_bytes = result->disk_bytes;
     watch->last = result->err;
-    watch->last_fault = result->err != HR_OK ? result->err : watch->last_fault;
+    if (result->err != HR_OK) {
+        watch->last_fault = result->err;
+    }
     if (result->ticket >= HR_CONTROL_TICKETS) {
         watch->control_ticket = result->ticket;
         watch->control_err = result->err;

@@ -37,7 +37,9 @@ static void scan(const struct hr_query *query, struct hr_span text, uint64_t fro
         size_t line_end = text.at[end - 1] == '\n' ? end - 1 : end;
         const char *before = memrchr(text.at, '\n', line_end);
         if (before == NULL && from > 0) {
-            end = end == text.bytes ? 0 : end; /* a line that fills a whole step is no entry */
+            if (end == text.bytes) {
+                end = 0; /* a line that fills a whole step is no entry */
+            }
             break;
         }
         size_t start = before == NULL ? 0 : (size_t)(before - text.at) + 1;
@@ -50,7 +52,9 @@ static void scan(const struct hr_query *query, struct hr_span text, uint64_t fro
         }
         end = start;
         const struct hr_span time = hr_entry_time(line);
-        step->reached = time.bytes > 0 ? time : step->reached;
+        if (time.bytes > 0) {
+            step->reached = time;
+        }
         if (hr_query_matches(query, line)) {
             step->lines[step->count++] = line;
             found_bytes += line.bytes;

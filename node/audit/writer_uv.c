@@ -63,7 +63,9 @@ static struct hr_wall wall_of(const struct hr_writer *writer)
 static void note_loss(struct hr_writer *writer, enum cause cause, uint64_t count)
 {
     struct hr_loss *loss = &writer->losses[cause];
-    loss->since = loss->count == 0 ? writer->flushed_at : loss->since;
+    if (loss->count == 0) {
+        loss->since = writer->flushed_at;
+    }
     loss->count += count;
     writer->lost += count;
 }

@@ -199,7 +199,9 @@ static const struct hr_store_batch *next_main_batch(struct hr_core *core, struct
         core->store.is_shard_overdue = hr_shard_has_batch(core->shard, now.steady);
         return votes;
     }
-    batch = batch != NULL ? batch : next_own_batch(core, now, force, ret_ticket);
+    if (batch == NULL) {
+        batch = next_own_batch(core, now, force, ret_ticket);
+    }
     core->store.is_stored = false;
     if (batch != NULL) {
         hr_assert(*ret_ticket != 0);
@@ -295,7 +297,9 @@ void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, s
         return;
     }
     if (core->is_alone) {
-        core->store.ticket = ticket == core->store.ticket ? 0 : core->store.ticket;
+        if (ticket == core->store.ticket) {
+            core->store.ticket = 0;
+        }
         hr_shard_persisted(core->shard, ticket, err, now);
         if (core->router != NULL) {
             hr_holds_wake(core->holds, now);

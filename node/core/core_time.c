@@ -9,8 +9,12 @@ static hr_ns region_deadline(const struct hr_core *core)
         return core->estimates->new_causes != 0 ? 0 : core->settling.regions_at;
     }
     hr_ns first = hr_min(hr_swim_deadline(core->swim), hr_ownership_deadline(core->ownership));
-    first = core->caps == NULL ? first : hr_min(first, hr_cap_keeper_deadline(core->caps));
-    first = core->loose == NULL ? first : hr_min(first, hr_loose_deadline(core->loose));
+    if (core->caps != NULL) {
+        first = hr_min(first, hr_cap_keeper_deadline(core->caps));
+    }
+    if (core->loose != NULL) {
+        first = hr_min(first, hr_loose_deadline(core->loose));
+    }
     return core->is_nudged || core->list_edits.table.has_unsent || core->overrides.table.has_unsent ||
                    core->marks.table.has_unsent
                ? 0
@@ -20,14 +24,18 @@ static hr_ns region_deadline(const struct hr_core *core)
 hr_ns hr_core_deadline(const struct hr_core *core)
 {
     hr_ns first = hr_shard_deadline(core->shard);
-    first = core->first == core ? hr_min(first, region_deadline(core)) : first;
+    if (core->first == core) {
+        first = hr_min(first, region_deadline(core));
+    }
     if (core->router == NULL) {
         return first;
     }
     first = hr_min(first, hr_router_deadline(core->router));
     first = hr_min(first, hr_signal_exchange_deadline(&core->signals));
     first = hr_min(first, hr_holds_deadline(core->holds));
-    first = core->hot == NULL ? first : hr_min(first, hr_hot_deadline(core->hot));
+    if (core->hot != NULL) {
+        first = hr_min(first, hr_hot_deadline(core->hot));
+    }
     return hr_min(first, hr_journal_deadline(hr_holds_journal(core->holds)));
 }
 
@@ -66,7 +74,9 @@ static void note_seeds(struct hr_core *core, hr_ns now)
 {
     struct hr_swim_seeds seeds = hr_swim_seeds(core->swim);
     uint64_t refusals = hr_core_refused(core, HR_REFUSED_SECRET) + hr_core_refused(core, HR_REFUSED_CLUSTER);
-    seeds.count = core->search.seed_count > 0 ? core->search.seed_count : seeds.count;
+    if (core->search.seed_count > 0) {
+        seeds.count = core->search.seed_count;
+    }
     seeds.has_first |= core->search.has_first;
     seeds.is_first_self |= core->search.is_first_self || core->has_reached_self;
     hr_ownership_note_seeds(core->ownership, seeds, refusals + core->search.tls_failures, now);

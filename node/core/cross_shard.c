@@ -180,7 +180,9 @@ static bool take_rows(struct hr_cross_shard *cross_shard, const struct hr_cross_
             asker->rows[i] = (struct hr_cross_request_row){answer->allowed, answer->wait_ms, answer->remaining,
                                                            answer->reset_after_ms};
             hr_assert(&cross_shard->askers[answer->slot] == asker);
-            answer = answer->behind > 0 ? pop_answer(cross_shard) : answer;
+            if (answer->behind > 0) {
+                answer = pop_answer(cross_shard);
+            }
         }
         allowed &= asker->rows[i].allowed;
     }

@@ -168,7 +168,9 @@ void hr_placement_check_announce(struct hr_core *first, uint64_t digest)
             hr_outbox_send(&first->outbox, HR_PEER_MESSAGE_PLACEMENT, to->id,
                            (struct hr_span){(const char *)body, sizeof(body)});
         }
-        check->turn = is_turn ? i : check->turn;
+        if (is_turn) {
+            check->turn = i;
+        }
         is_turn = false;
     }
     check->digest = digest;

@@ -26,7 +26,9 @@ static void answer(void *user, const struct hr_call *call, struct hr_now now, st
     const struct hr_worker_thread *thread = user;
     struct hr_control *control = &thread->daemon->control;
     hr_control_pause_all(control, thread->number);
-    now = control->pool == NULL ? now : hr_clock_now(control->clock); /* the others ran meanwhile */
+    if (control->pool != NULL) {
+        now = hr_clock_now(control->clock); /* the others ran meanwhile */
+    }
     hr_admin_answer(control, call, now, out);
     hr_control_resume_all(control, thread->number);
 }

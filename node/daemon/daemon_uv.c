@@ -36,7 +36,9 @@ static uint32_t clients_max(const struct hr_control *control)
         return clients;
     }
     rlim_t half = limit.rlim_cur / 2 + 1, fewer = limit.rlim_cur > half + own ? limit.rlim_cur - own : half;
-    clients = fewer < clients ? (uint32_t)fewer : clients;
+    if (fewer < clients) {
+        clients = (uint32_t)fewer;
+    }
     hr_control_log(control, HR_LOG_WARN, "few_descriptors",
                    HR_LOG_FIELDS(hr_log_uint("descriptors", limit.rlim_cur), hr_log_uint("wanted", wanted),
                                  hr_log_uint("connections", clients)));

@@ -25,7 +25,9 @@ void hr_daemon_log_store(struct hr_daemon *daemon, const char *fault)
     bool was_failing = daemon->is_store_failing;
     bool is_failing = fault != NULL || (was_failing && now - daemon->store_failed < STORE_CALM_NS);
     daemon->is_store_failing = is_failing;
-    daemon->store_failed = fault != NULL ? now : daemon->store_failed;
+    if (fault != NULL) {
+        daemon->store_failed = now;
+    }
     uv_mutex_unlock(&daemon->watch.mutex);
     if (was_failing && !is_failing) {
         hr_control_log(&daemon->control, HR_LOG_INFO, "store_recovered", 0, NULL);

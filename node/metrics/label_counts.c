@@ -4,6 +4,8 @@
 #include <stdalign.h>
 #include <string.h>
 
+#include "base/minmax.h"
+
 /* Special values that a series has in place of a dictionary slot. */
 enum { EMPTY = HR_LABEL_VALUES_MAX, OTHER, NEW };
 
@@ -133,7 +135,7 @@ static void add(struct hr_label_counts *counts, const struct hr_span *texts, str
     struct hr_label_series *series = &counts->series[series_for(counts, texts)];
     series->allowed += amounts.allowed;
     series->denied += amounts.denied;
-    series->used_at = amounts.now > series->used_at ? amounts.now : series->used_at;
+    series->used_at = hr_max(series->used_at, amounts.now);
 }
 
 static struct hr_span value_of(const struct hr_attribute *attributes, uint32_t count, struct hr_span name)

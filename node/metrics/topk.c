@@ -3,6 +3,7 @@
 #include <stdalign.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 
 /* Children per heap node. Four give few levels, and siblings are adjacent in memory. */
 #define CHILDREN 4U
@@ -40,9 +41,11 @@ static uint32_t least_child(const struct hr_topk *topk, uint32_t at)
 {
     hr_assert(CHILDREN * at + 1 < topk->count);
     uint32_t least = CHILDREN * at + 1, end = least + CHILDREN;
-    end = end < topk->count ? end : topk->count;
+    end = hr_min(end, topk->count);
     for (uint32_t child = least + 1; child < end; child++) {
-        least = topk->heap[child].count < topk->heap[least].count ? child : least;
+        if (topk->heap[child].count < topk->heap[least].count) {
+            least = child;
+        }
     }
     return least;
 }

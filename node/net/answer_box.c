@@ -26,7 +26,9 @@ const struct hr_answer_run *hr_answer_box_take(struct hr_answer_box *box, struct
     struct hr_answer_run *run = &box->runs[owed->first - 1];
     run->owner = NULL;
     owed->first = run->next;
-    owed->last = run->next == 0 ? 0 : owed->last;
+    if (run->next == 0) {
+        owed->last = 0;
+    }
     return run;
 }
 

@@ -394,7 +394,9 @@ static bool send_back(struct peer *peer)
     }
     if (!hr_connections_send(peer->all->config.connections, peer->inbound, &messages)) {
         bool is_full = hr_connections_is_open(peer->all->config.connections, peer->inbound);
-        peer->inbound = is_full ? peer->inbound : 0;
+        if (!is_full) {
+            peer->inbound = 0;
+        }
         return is_full;
     }
     peer->all->stats.writes++;
@@ -555,7 +557,9 @@ bool hr_peers_put(struct hr_peers *peers, uint32_t member, struct hr_span addres
         peers->stats.dropped++;
         return false;
     }
-    peer->waits_since = was_empty ? now.steady : peer->waits_since;
+    if (was_empty) {
+        peer->waits_since = now.steady;
+    }
     make_due(peer);
     return true;
 }

@@ -142,7 +142,9 @@ enum hr_err hr_counter_log_note_loaded(struct hr_counter_log *log, const struct 
     *ret_is_own = !is_moved && hr_slice_has_segment(log->slice, number);
     log->next = after(log, number);
     if (*ret_is_own) {
-        log->first = is_first ? number : log->first;
+        if (is_first) {
+            log->first = number;
+        }
         log->bytes_before += record->payload.bytes;
         log->bytes_compacted = 0; /* the live part is not known yet */
     } else if (is_first) {

@@ -202,8 +202,12 @@ static void forget(struct hr_replies *replies, uint32_t slot)
     uint32_t younger = known->links[HR_REPLY_BY_AGE].next;
     hr_assert(!known->is_pending);
     hr_assert(known->bytes <= replies->known_bytes);
-    replies->unsaved = replies->unsaved == slot ? younger : replies->unsaved;
-    replies->unconfirmed = replies->unconfirmed == slot ? younger : replies->unconfirmed;
+    if (replies->unsaved == slot) {
+        replies->unsaved = younger;
+    }
+    if (replies->unconfirmed == slot) {
+        replies->unconfirmed = younger;
+    }
     list_remove(replies, &replies->by_age, HR_REPLY_BY_AGE, slot);
     list_remove(replies, wheel_at(replies, tick_of(known->expires_at)), HR_REPLY_BY_EXPIRY, slot);
     unfile(replies, slot);
@@ -338,8 +342,12 @@ void hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, uint16_t 
     entry->bytes = (uint32_t)answer.bytes;
     list_append(replies, &replies->by_age, HR_REPLY_BY_AGE, slot);
     list_append(replies, wheel_at(replies, tick_of(entry->expires_at)), HR_REPLY_BY_EXPIRY, slot);
-    replies->unsaved = replies->unsaved == HR_SLOT_NONE ? slot : replies->unsaved;
-    replies->unconfirmed = replies->unconfirmed == HR_SLOT_NONE ? slot : replies->unconfirmed;
+    if (replies->unsaved == HR_SLOT_NONE) {
+        replies->unsaved = slot;
+    }
+    if (replies->unconfirmed == HR_SLOT_NONE) {
+        replies->unconfirmed = slot;
+    }
     replies->known_count++;
     replies->known_bytes += answer.bytes;
 }

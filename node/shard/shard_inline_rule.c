@@ -42,7 +42,9 @@ bool hr_shard_throttle_limit(const struct hr_shard *shard, uint64_t msgid, struc
                                    .durability = params->durability,
                                    .count_denied = params->count_denied};
     const char *message = scope_fault(shard, params);
-    message = message != NULL ? message : read_rule(params, ret_limit);
+    if (message == NULL) {
+        message = read_rule(params, ret_limit);
+    }
     if (message != NULL) {
         struct hr_fault fault;
         hr_fault_set(&fault, HR_CODE_INVALID_ARGUMENT, message);

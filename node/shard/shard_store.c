@@ -120,8 +120,12 @@ static void drain_changes(struct hr_shard *shard, struct hr_now now, bool force)
     bool has_all_counters = drain_counters(shard, now, force), is_all = has_all_counters && has_all_replies;
     bool is_open = !has_all_counters && has_room(shard) && shard->log->slices + 1 < 1U << shard->doublings;
     shard->log->slices = is_open ? shard->log->slices + 1 : 0;
-    shard->doublings = is_all ? 0 : shard->doublings;
-    shard->flush_at = shard->flush_at == 0 ? now.steady : shard->flush_at; /* the first flush counts as due from now */
+    if (is_all) {
+        shard->doublings = 0;
+    }
+    if (shard->flush_at == 0) {
+        shard->flush_at = now.steady; /* the first flush counts as due from now */
+    }
     if (is_all) { /* otherwise the rest goes as soon as this batch is stored */
         shard->flush_at = now.steady + shard->flush_interval_ns;
         shard->sent_since = shard->changed_since;
@@ -171,7 +175,9 @@ static void end_compaction(struct hr_shard *shard)
 bool hr_shard_flush_by(struct hr_shard *shard, hr_ns at)
 {
     const bool is_earlier = at < shard->flush_at;
-    shard->flush_at = is_earlier ? at : shard->flush_at;
+    if (is_earlier) {
+        shard->flush_at = at;
+    }
     return is_earlier;
 }
 
@@ -258,7 +264,9 @@ static void note_failure(struct hr_shard *shard, hr_ns now)
 {
     save_batch_again(shard);
     keep_deletes(&shard->batch);
-    shard->changed_since = shard->sent_since != 0 ? shard->sent_since : shard->changed_since;
+    if (shard->sent_since != 0) {
+        shard->changed_since = shard->sent_since;
+    }
     shard->sent_since = 0;
     shard->omits_replies = true;
     shard->counts.batches_failed++;
@@ -279,7 +287,9 @@ void hr_shard_persisted(struct hr_shard *shard, uint64_t ticket, enum hr_err err
     if (!shard->in_flight || ticket != shard->ticket) {
         return; /* not the batch in flight */
     }
-    err = hr_defect(SYNC_BELIEVED) ? HR_OK : err;
+    if (hr_defect(SYNC_BELIEVED)) {
+        err = HR_OK;
+    }
     hr_assert(shard->batch.count > 0);
     shard->in_flight = false;
     note_pace(shard, now.steady);
@@ -348,7 +358,9 @@ static enum hr_err restore_segment(struct hr_shard *shard, const struct hr_recor
     uint32_t before = hr_limiter_usage(shard->limiter).counters;
     bool is_own = false;
     enum hr_err err = hr_segment_open(segment, &reader);
-    err = err == HR_OK ? hr_counter_log_note_loaded(shard->log, segment, is_moved, &is_own) : err;
+    if (err == HR_OK) {
+        err = hr_counter_log_note_loaded(shard->log, segment, is_moved, &is_own);
+    }
     if (err == HR_OK && !is_own && !is_moved) {
         return HR_OK; /* the whole segment is another shard's */
     }

@@ -96,7 +96,9 @@ static uint32_t take_first(struct hr_waiting *waiting, struct hr_waiting_queue *
     uint32_t index = queue->head;
     if (index != 0) {
         queue->head = waiting->requests[index].next;
-        queue->tail = queue->head == 0 ? 0 : queue->tail;
+        if (queue->head == 0) {
+            queue->tail = 0;
+        }
     }
     return index;
 }

@@ -59,6 +59,8 @@ struct hr_span hr_attribute_shorten(struct hr_span name, struct hr_span text, ch
     if (text.bytes <= HR_ATTRIBUTE_VALUE_BYTES_MAX) {
         return text;
     }
-    text.bytes = hr_span_equal(name, HR_SPAN("path")) ? HR_ATTRIBUTE_VALUE_BYTES_MAX : text.bytes;
+    if (hr_span_equal(name, HR_SPAN("path"))) {
+        text.bytes = HR_ATTRIBUTE_VALUE_BYTES_MAX;
+    }
     return hr_attribute_text(text, room);
 }

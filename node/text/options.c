@@ -87,7 +87,9 @@ static int print_help(const struct parser *parser, const struct hr_help *help)
 {
     int indent = 0;
     for (uint32_t i = 0; i < parser->count; i++) {
-        indent = !parser->is_brief[i] && label_width(parser->rows[i]) > indent ? label_width(parser->rows[i]) : indent;
+        if (!parser->is_brief[i] && label_width(parser->rows[i]) > indent) {
+            indent = label_width(parser->rows[i]);
+        }
     }
     (void)printf("%s\n", help->before);
     for (uint32_t i = 0; i < parser->count; i++) {

@@ -40,7 +40,9 @@ static void enter_phase(struct hr_worker *worker, enum hr_worker_phase phase, st
 {
     hr_assert(phase > worker->phase);
     worker->phase = phase;
-    worker->phase_ends_at = phase == HR_WORKER_SAVING ? worker->phase_ends_at : now.steady + HR_DRAIN_NS_MAX;
+    if (phase != HR_WORKER_SAVING) {
+        worker->phase_ends_at = now.steady + HR_DRAIN_NS_MAX;
+    }
     if (phase == HR_WORKER_FAREWELL) {
         worker->phase_ends_at = now.steady + (worker->gossip == NULL ? 0 : HR_FAREWELL_NS);
     } else if (phase == HR_WORKER_ANSWERING) {

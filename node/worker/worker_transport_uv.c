@@ -47,7 +47,9 @@ static uint32_t receive(struct hr_worker *worker, uint64_t inbound, struct hr_sp
 {
     uint32_t from = hr_core_receive(worker->config.core, packet, now);
     if (from != HR_MEMBER_NONE && worker->peers != NULL) {
-        inbound = inbound != 0 && uses_connection_of(worker, from, packet) ? inbound : 0;
+        if (inbound == 0 || !uses_connection_of(worker, from, packet)) {
+            inbound = 0;
+        }
         hr_peers_heard(worker->peers, from, inbound, now);
     }
     return from;
@@ -257,7 +259,9 @@ bool hr_worker_may_hold_packets(struct hr_worker *worker, hr_ns now)
         bytes_in - worker->bytes_in >= BUSY_READ_BYTES && worker->peers != NULL && worker->phase == HR_WORKER_SERVING;
     worker->bytes_in = bytes_in;
     if (is_busy && (worker->held_since == 0 || now - worker->held_since < HR_PACKETS_HELD_NS_MAX)) {
-        worker->held_since = worker->held_since == 0 ? now : worker->held_since;
+        if (worker->held_since == 0) {
+            worker->held_since = now;
+        }
         return true;
     }
     worker->held_since = 0;

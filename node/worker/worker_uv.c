@@ -74,7 +74,9 @@ static void set_timer(struct hr_worker *worker, hr_ns now)
     if ((worker->phase != HR_WORKER_SERVING || worker->are_doors_waiting) && deadline > now + HR_DRAIN_STEP_NS) {
         deadline = now + HR_DRAIN_STEP_NS;
     }
-    deadline = worker->is_stalled ? now : deadline;
+    if (worker->is_stalled) {
+        deadline = now;
+    }
     if (uv_is_active((uv_handle_t *)&worker->timer) && deadline == worker->timer_is_for) {
         return;
     }

@@ -12,7 +12,9 @@ static enum hr_conflict wait_or_die(const struct hr_participant *participant, st
         if (other->opened > hold->denial.at) {
             continue;
         }
-        *ret_blocker = conflict == HR_CONFLICT_NONE ? other : *ret_blocker;
+        if (conflict == HR_CONFLICT_NONE) {
+            *ret_blocker = other;
+        }
         if (!hr_hold_is_older(hold, other)) {
             return HR_CONFLICT_DIE;
         }
@@ -97,7 +99,9 @@ static bool fits_without_holds(const struct hr_participant *participant, const s
     if (is_exhausted_bucket(participant, row->counter)) {
         return false;
     }
-    cost = cost > 0 ? cost : 1; /* cost 0 is denied in debt */
+    if (cost <= 0) {
+        cost = 1; /* cost 0 is denied in debt */
+    }
     uint64_t free = hr_limit_is_strict(row->limit) ? cost : row->remaining;
     uint32_t number = hr_undo_log_of(&participant->undo_log, row->counter);
     for (; number != 0 && free < cost; number = participant->undo_log.all[number].older) {
@@ -130,7 +134,9 @@ static void note_denial(const struct hr_participant *participant, const struct h
         now.rows[i / 64] |= bit;
         is_new |= (bit & ~denial->rows[i / 64]) != 0 || returned_at(participant, denied->rows[i].counter) > denial->at;
     }
-    *denial = is_new ? now : *denial;
+    if (is_new) {
+        *denial = now;
+    }
 }
 
 /* True if a hold that was open at `at` is still open on the counter. */

@@ -398,7 +398,9 @@ static enum hr_place_kind place_of_all(const struct hr_participant *participant,
             hr_place_of(&participant->context->config.places, participant->wire->counters[i].id, now);
         /* The coordinator has just handed the counter over, and this node has not learnt of it yet. */
         bool is_passed_on = hr_place_is_at_node_of(&place, coordinator);
-        place.kind = is_passed_on ? HR_PLACE_MOVING : place.kind;
+        if (is_passed_on) {
+            place.kind = HR_PLACE_MOVING;
+        }
         kind = hr_max(place.kind, kind);
     }
     return kind;

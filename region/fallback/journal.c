@@ -125,7 +125,9 @@ static void scan(struct hr_journal *journal, struct hr_now now)
 {
     hr_assert(journal->outgoing_count == 0); /* a step may fill the whole queue */
     hr_assert(journal->scan_at <= journal->slots.count);
-    journal->scan_at = journal->scan_at == 0 ? journal->slots.count : journal->scan_at;
+    if (journal->scan_at == 0) {
+        journal->scan_at = journal->slots.count;
+    }
     for (uint32_t i = 0; i < HR_JOURNAL_ITEMS_MAX && journal->scan_at > 0; i++) {
         const uint32_t slot = journal->slots.order[--journal->scan_at];
         struct hr_journal_entry *entry = &journal->entries[slot];

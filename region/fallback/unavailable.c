@@ -188,12 +188,14 @@ void hr_unavailable_finish(struct hr_unavailable *fallback, const struct hr_tran
 {
     bool commits = txn->outcome == HR_TXN_ALLOWED;
     count_rows(fallback->context, txn);
-    for (uint32_t i = 0; !commits && i < txn->counter_count; i++) {
-        cancel(fallback, txn, i);
-    }
-    /* These charges were made at this instant, so nothing has drained and no later charge needs adjusting. */
-    for (uint32_t i = commits ? 0 : fallback->taken_count; i-- > 0;) {
-        (void)hr_limiter_give_back(fallback->context->config.limiter, &fallback->taken[i], now);
+    if (!commits) {
+        for (uint32_t i = 0; i < txn->counter_count; i++) {
+            cancel(fallback, txn, i);
+        }
+        /* These charges were made at this instant, so nothing has drained and no later charge needs adjusting. */
+        for (uint32_t i = fallback->taken_count; i-- > 0;) {
+            (void)hr_limiter_give_back(fallback->context->config.limiter, &fallback->taken[i], now);
+        }
     }
     fallback->taken_count = 0;
 }

@@ -67,7 +67,9 @@ bool hr_demand_is_hot(const struct hr_demand *demand, const struct hr_demand_slo
 void hr_demand_count_routed(struct hr_demand *demand, hr_ns now)
 {
     if (++demand->routed == LOADED_REQUESTS) {
-        demand->loaded_until = now - demand->routed_from <= HR_NS_PER_S ? now + LOADED_NS : demand->loaded_until;
+        if (now - demand->routed_from <= HR_NS_PER_S) {
+            demand->loaded_until = now + LOADED_NS;
+        }
         demand->routed_from = now;
         demand->routed = 0;
     }
@@ -81,7 +83,9 @@ bool hr_demand_note_key(const struct hr_demand *demand, struct hr_demand_slot *s
         slot->last_key = (uint16_t)key.lo;
     }
     bool is = slot->key_runs == SHARED_KEY_RUNS && now - slot->since >= SUSTAINED_NS && now < demand->loaded_until;
-    slot->key_runs = is ? 0 : slot->key_runs;
+    if (is) {
+        slot->key_runs = 0;
+    }
     return is;
 }
 

@@ -83,7 +83,9 @@ static void give_back(struct hr_holder *holder, struct hr_held_block *held, hr_n
         return;
     }
     withdraw(holder, held);
-    held->since = held->state == BLOCK_RETURNING ? held->since : now;
+    if (held->state != BLOCK_RETURNING) {
+        held->since = now;
+    }
     held->state = BLOCK_RETURNING;
     held->due_at = now + hr_max(RETURN_AGAIN_NS, (now - held->since) / 4);
     post(holder, held, (struct hr_hot_entry){.verb = HR_HOT_RETURN});
@@ -184,9 +186,13 @@ static void resize(struct hr_held_block *held, hr_ns now)
     struct hr_hot_block *block = &held->block;
     uint64_t measured_ns = (uint64_t)hr_max(now - held->reported_at, MEASURE_NS_MIN);
     uint64_t demand = hr_u128_saturate(hr_u128_div(hr_u128_mul(block->demanded, RENEW_NS), measured_ns), HR_COST_MAX);
-    held->least = block->largest_cost > 0 ? REQUESTS_MIN * block->largest_cost : held->least;
+    if (block->largest_cost > 0) {
+        held->least = REQUESTS_MIN * block->largest_cost;
+    }
     held->wanted = hr_max(hr_max(2 * demand, held->wanted / 2), held->least);
-    held->used_at = block->demanded > 0 ? now : held->used_at;
+    if (block->demanded > 0) {
+        held->used_at = now;
+    }
     block->demanded = block->largest_cost = 0;
     block->has_denied = false;
 }

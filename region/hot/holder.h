@@ -44,7 +44,9 @@ void hr_holder_init(struct hr_holder *holder, const struct hr_holder_config *con
  * gets exact answers again. Requests are concurrent if they are in flight together or arrive at one instant. */
 static inline void hr_holder_note_job(struct hr_holder *holder, bool has_others_in_flight, hr_ns now)
 {
-    holder->concurrent_at = has_others_in_flight ? now : holder->concurrent_at;
+    if (has_others_in_flight) {
+        holder->concurrent_at = now;
+    }
     hr_demand_count_routed(&holder->demand, now);
 }
 

@@ -128,7 +128,9 @@ void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partitio
     view->is_withdrawn |= view->has_lost_store;
     view->is_unconfirmed = may_have_shares(ownership) && is_unconfirmed(view, map);
     ownership->majority_since = now;
-    view->first_version = view->first_version != 0 ? view->first_version : (uint32_t)map->version;
+    if (view->first_version == 0) {
+        view->first_version = (uint32_t)map->version;
+    }
     ownership->eviction_due_at = now + EVICTION_WAIT_NS;
     note_losses(ownership, map);
     adopt_parts(ownership, map, now);

@@ -42,7 +42,9 @@ static int64_t ranked(const int64_t *values, uint32_t count, uint32_t index)
         for (uint32_t k = 0; k < count; k++) {
             less += values[k] < values[i];
         }
-        found = less <= index ? hr_max(found, values[i]) : found;
+        if (less <= index) {
+            found = hr_max(found, values[i]);
+        }
     }
     return found;
 }
@@ -89,7 +91,9 @@ static int64_t list_clocks(const struct hr_clocks *clocks, struct hr_now now, st
             ret_readings->most_ns[ret_readings->known] =
                 clocks->discovery->has_served ? clock->most_ns : clock->least_ns;
             ret_readings->least_ns[ret_readings->known++] = clock->least_ns;
-            common_ns = clock->has_common ? hr_min(common_ns, clock->common_ns) : common_ns;
+            if (clock->has_common) {
+                common_ns = hr_min(common_ns, clock->common_ns);
+            }
         }
     }
     return common_ns;
@@ -108,7 +112,9 @@ static struct hr_clock_doubt doubt_of(const struct hr_clock_readings *readings, 
             return (struct hr_clock_doubt){own - common, true};
         }
         near += is_near;
-        other = is_near ? other : shown;
+        if (!is_near) {
+            other = shown;
+        }
     }
     return (struct hr_clock_doubt){2 * near > readings->all ? 0 : own - other, false};
 }

@@ -20,7 +20,9 @@
 
 static void set_reason(struct hr_discovery *discovery, enum hr_wait_reason reason, hr_ns now)
 {
-    discovery->reason_at = reason == discovery->reason ? discovery->reason_at : now;
+    if (reason != discovery->reason) {
+        discovery->reason_at = now;
+    }
     discovery->reason = reason;
     discovery->has_served = reason == HR_WAIT_NONE || (discovery->has_served && reason != HR_WAIT_STORE_LOST);
 }
@@ -55,7 +57,9 @@ void hr_discovery_note_peer(struct hr_discovery *discovery, hr_ns now)
 void hr_discovery_note_seeds(struct hr_discovery *discovery, struct hr_swim_seeds seeds, uint64_t refusals, hr_ns now)
 {
     discovery->seeds = seeds;
-    discovery->refused_until = refusals > discovery->refusals ? now + REFUSED_NS : discovery->refused_until;
+    if (refusals > discovery->refusals) {
+        discovery->refused_until = now + REFUSED_NS;
+    }
     discovery->refusals = refusals;
 }
 

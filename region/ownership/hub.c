@@ -63,7 +63,9 @@ void hr_hub_choose(struct hr_hub *hub, hr_ns now)
         }
         const bool is_hurried = peer->heartbeat_at == 0;
         const bool is_probe = !is_hub && hub_time(hub, now) / HR_HEARTBEAT_NS % view->peer_count == peer->slot;
-        path->direct_until = is_punctual(view, peer, now) ? path->direct_until : now + DIRECT_NS;
+        if (!is_punctual(view, peer, now)) {
+            path->direct_until = now + DIRECT_NS;
+        }
         path->offers = is_idle && now >= path->direct_until;
         path->is_in_step = path->offers && peer->offers_relay && (reached & hr_node_bit(peer->node)) != 0;
         path->is_relayed = path->is_in_step && !is_hurried && !is_probe;
@@ -114,7 +116,9 @@ static void flush_queue(struct hr_hub *hub, uint8_t slot, hr_ns now)
 static void enqueue(struct hr_hub *hub, uint8_t slot, const struct hr_relayed *entry, hr_ns now)
 {
     struct hr_hub_peer *hop = &hub->peers[slot];
-    hop->flush_at = hop->count == 0 ? hr_next_beat(now, COLLECT_NS) : hop->flush_at;
+    if (hop->count == 0) {
+        hop->flush_at = hr_next_beat(now, COLLECT_NS);
+    }
     hub->queues[slot][hop->count++] = *entry;
     if (hop->count == HR_REGION_NODES_MAX) {
         flush_queue(hub, slot, now);

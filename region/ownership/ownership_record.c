@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/le.h"
+#include "base/minmax.h"
 #include "region/ownership/ownership_state.h"
 
 #define RECORD_VERSION 1
@@ -236,7 +237,9 @@ static enum hr_err restore_vote(struct hr_ownership *ownership, struct hr_span p
         ballot->vote = ownership->scratch;
         ballot->accepted_at = now;
         bool is_denied = (hr_ballot_denied(ballot) & hr_node_bit(ownership->view.self)) != 0;
-        ownership->grants.self_granted = is_denied ? -1 : ownership->grants.self_granted;
+        if (is_denied) {
+            ownership->grants.self_granted = -1;
+        }
     }
     return HR_OK;
 }
@@ -273,7 +276,7 @@ void hr_ownership_saved(struct hr_ownership *ownership, uint64_t mark, bool is_s
         ownership->changes.write_at = now + WRITE_AGAIN_NS;
         return;
     }
-    ownership->changes.saved = mark > ownership->changes.saved ? mark : ownership->changes.saved;
+    ownership->changes.saved = hr_max(ownership->changes.saved, mark);
     hr_migration_note_saved(&ownership->handover.migration, now);
     hr_ownership_poll_ballot(ownership, now);
     hr_ownership_set_deadline(ownership);

@@ -85,7 +85,9 @@ static void choose_standby(const struct draft *draft)
     if (stays && is_named(better) && share_host(draft->plan, assignment->owner, assignment->standby)) {
         stays = share_host(draft->plan, assignment->owner, better);
     }
-    assignment->standby = stays ? assignment->standby : better;
+    if (!stays) {
+        assignment->standby = better;
+    }
 }
 
 static void give_outright(const struct draft *draft, uint8_t owner)
@@ -289,7 +291,9 @@ static bool plan_assignments(struct hr_plan *plan, struct hr_partition_map *next
     bool is_changed = false;
     uint8_t spare = HR_NODE_NONE;
     for (uint8_t i = 0; i < plan->count && plan->layout == HR_LAYOUT_SPREAD; i++) { /* else it keeps all partitions */
-        spare = is_spare(plan, i) ? i : spare;
+        if (is_spare(plan, i)) {
+            spare = i;
+        }
     }
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         struct hr_assignment *assignment = &next->assignments[p];

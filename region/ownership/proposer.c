@@ -47,7 +47,9 @@ bool hr_proposer_poll(struct hr_voter *voter, hr_ns now)
     if (!hr_voter_reply(voter, &own)) {
         return false;
     }
-    voter->ballot.resend_at = own.kind == HR_VOTE_PROMISE ? now : voter->ballot.resend_at;
+    if (own.kind == HR_VOTE_PROMISE) {
+        voter->ballot.resend_at = now;
+    }
     return hr_proposer_receive(voter, voter->view->self, &own, &voter->ballot.vote, now);
 }
 

@@ -176,7 +176,9 @@ static bool next_gathered(struct hr_router *router, struct hr_packer *out, struc
     }
     struct hr_gather *gather = &router->gathers[index];
     router->gathered.head = gather->next;
-    router->gathered.tail = gather->next == HR_ROUTER_NONE ? HR_ROUTER_NONE : router->gathered.tail;
+    if (gather->next == HR_ROUTER_NONE) {
+        router->gathered.tail = HR_ROUTER_NONE;
+    }
     *ret_asker = gather->asker;
     hr_pack_result_head(out, gather->asker.msgid);
     hr_pack_array(out, gather->count);

@@ -72,7 +72,9 @@ struct hr_job *hr_job_pop(struct hr_router *router, struct hr_job_list *list)
     hr_assert(list->head != HR_ROUTER_NONE);
     struct hr_job *job = &router->jobs[list->head];
     list->head = job->next;
-    list->tail = list->head == HR_ROUTER_NONE ? HR_ROUTER_NONE : list->tail;
+    if (list->head == HR_ROUTER_NONE) {
+        list->tail = HR_ROUTER_NONE;
+    }
     return job;
 }
 

@@ -108,7 +108,9 @@ bool hr_hand_send_marks(struct hr_hand *hand, const struct hr_peer *peer)
         while (to->left > 0 && writer.used < HR_HAND_CHUNK_BYTES) {
             hr_marks_write_since(marks, to->left--, to->sent, &writer);
         }
-        to->sent = to->left == 0 ? to->pass : to->sent;
+        if (to->left == 0) {
+            to->sent = to->pass;
+        }
         if (to->sent == marks->changes) {
             hr_marks_write_since(marks, 0, 0, &writer);
         }

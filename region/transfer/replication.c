@@ -35,7 +35,9 @@ static bool counter_goes_to(const void *copy, struct hr_id128 counter)
 static void flush(const struct copy *copy)
 {
     uint64_t number = hr_hand_put_snapshots(copy->hand, copy->peer, (struct hr_hand_head){.kind = HR_HAND_COPY});
-    copy->progress->number = number != 0 ? number : copy->progress->number;
+    if (number != 0) {
+        copy->progress->number = number;
+    }
 }
 
 static void copy_segment(const struct copy *copy, const struct hr_record *record)

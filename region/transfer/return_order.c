@@ -26,7 +26,9 @@ static const struct hr_peer *find_next(const struct hr_view *view, const struct 
         if (!peer->is_recovering || version <= own) {
             return NULL;
         }
-        next = next == NULL || version < evicted_in(estimates, next->id) ? peer : next;
+        if (next == NULL || version < evicted_in(estimates, next->id)) {
+            next = peer;
+        }
     }
     return next;
 }

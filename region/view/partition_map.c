@@ -18,7 +18,9 @@ static uint8_t least_of(const struct hr_partition_map *map, hr_node_set nodes)
     uint8_t least = HR_NODE_NONE;
     for (uint8_t i = 0; i < map->count; i++) {
         bool is_less = least == HR_NODE_NONE || map->members[i] < map->members[least];
-        least = (nodes >> i & 1) && is_less ? i : least;
+        if ((nodes >> i & 1) && is_less) {
+            least = i;
+        }
     }
     return least;
 }

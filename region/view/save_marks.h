@@ -39,7 +39,9 @@ static inline enum hr_store_state hr_save_marks_state(const struct hr_save_marks
 static inline uint64_t hr_save_marks_note(struct hr_save_marks *changes, bool is_urgent)
 {
     changes->latest++;
-    changes->urgent = is_urgent ? changes->latest : changes->urgent;
+    if (is_urgent) {
+        changes->urgent = changes->latest;
+    }
     if (!changes->has_store) {
         changes->written = changes->saved = changes->latest;
     }

@@ -285,7 +285,9 @@ static bool read_usual(struct hr_unpacker *unpacker, struct hr_response_decision
                    STEP_OVER(&in, "\xa6"
                                   "region") &&
                    hr_unpack_text(&in, &decision->region) == HR_OK;
-    *unpacker = is_read ? in : *unpacker;
+    if (is_read) {
+        *unpacker = in;
+    }
     return is_read;
 }
 

@@ -182,7 +182,9 @@ enum hr_err hr_unpack_millionths(struct hr_unpacker *unpacker, int64_t *ret_mill
         struct hr_digits digits;
         struct hr_span text;
         err = hr_unpack_as_text(&in, &digits, &text);
-        err = err == HR_OK ? hr_millionths_parse(text, ret_millionths) : err;
+        if (err == HR_OK) {
+            err = hr_millionths_parse(text, ret_millionths);
+        }
     }
     if (err == HR_OK) {
         *unpacker = in;

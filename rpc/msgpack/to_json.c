@@ -60,10 +60,14 @@ static enum hr_err write_items(struct hr_unpacker *in, struct hr_packer *text, u
         write_raw(text, i == 0 ? "" : ",");
         if (is_map) {
             err = hr_unpack_text(in, &key);
-            err = err == HR_OK ? write_string(text, key) : err;
+            if (err == HR_OK) {
+                err = write_string(text, key);
+            }
             write_raw(text, ":");
         }
-        err = err == HR_OK ? write_value(in, text, depth + 1) : err;
+        if (err == HR_OK) {
+            err = write_value(in, text, depth + 1);
+        }
     }
     write_raw(text, is_map ? "}" : "]");
     return err;

@@ -49,7 +49,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     static FILE *nowhere;
     struct hr_span text = {bytes == 0 ? "" : (const char *)data, bytes};
     struct hr_fault fault;
-    nowhere = nowhere != NULL ? nowhere : fopen("/dev/null", "we");
+    if (nowhere == NULL) {
+        nowhere = fopen("/dev/null", "we");
+    }
     require(hr_query_read(text, &context, &query, &fault) || fault.code == HR_CODE_INVALID_ARGUMENT);
     struct hr_relay_message message;
     require(!hr_relay_read(text, &message) || message.payload.at + message.payload.bytes == text.at + text.bytes);

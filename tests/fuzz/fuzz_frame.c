@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "gossip/message/envelope.h"
 #include "gossip/transport/frame.h"
 
@@ -17,8 +18,8 @@ static size_t count_packets(struct hr_span stream, size_t chunk_bytes)
         struct hr_span packet;
         size_t bytes;
         char *space = hr_frame_space(&reader, &bytes);
-        bytes = bytes < chunk_bytes ? bytes : chunk_bytes;
-        bytes = bytes < stream.bytes - used ? bytes : stream.bytes - used;
+        bytes = hr_min(bytes, chunk_bytes);
+        bytes = hr_min(bytes, stream.bytes - used);
         memcpy(space, stream.at + used, bytes);
         used += bytes;
         is_valid = hr_frame_advance(&reader, bytes, &packet);

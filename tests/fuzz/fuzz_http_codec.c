@@ -3,6 +3,7 @@
  * X-Forwarded-For, the sources of attributes and the JSON bodies. */
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "node/door/http/codec.h"
 #include "rpc/api/params.h"
 #include "rpc/api/reply.h"
@@ -166,7 +167,7 @@ static uint64_t converse(const struct hr_node_config *config, struct hr_span inp
     require(peer.state != NULL && hr_http_codec.open(peer.state, &peer.channel));
     for (size_t consumed = 0, arrived = 0; arrived < input.bytes && !peer.is_ended;) {
         arrived += in_pieces ? 1 + (size_t)(input.at[arrived] & 7) : input.bytes;
-        arrived = arrived < input.bytes ? arrived : input.bytes;
+        arrived = hr_min(arrived, input.bytes);
         for (bool goes_on = true; goes_on && consumed < arrived && !peer.is_ended;) {
             consumed += hr_http_codec.read(peer.state, (struct hr_span){input.at + consumed, arrived - consumed});
             require(consumed <= arrived);

@@ -36,7 +36,9 @@ static void require_same(struct hr_span text, struct hr_span decoded)
         const struct hr_span wanted = bytes > 0 ? (struct hr_span){text.at, bytes} : HR_SPAN("\xef\xbf\xbd");
         require(decoded.bytes >= wanted.bytes && memcmp(decoded.at, wanted.at, wanted.bytes) == 0);
         decoded = (struct hr_span){decoded.at + wanted.bytes, decoded.bytes - wanted.bytes};
-        bytes = bytes > 0 ? bytes : 1;
+        if (bytes <= 0) {
+            bytes = 1;
+        }
         text = (struct hr_span){text.at + bytes, text.bytes - bytes};
     }
     require(decoded.bytes == 0);

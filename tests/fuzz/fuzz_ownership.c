@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "region/ownership/ownership_state.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
@@ -171,7 +172,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     open_world(&world);
     for (uint32_t i = 0; i < PARTS_MAX && bytes >= 3; i++) {
         size_t length = data[1] | (size_t)data[2] << 8;
-        length = length > bytes - 3 ? bytes - 3 : length;
+        length = hr_min(length, bytes - 3);
         feed_part(&world, data[0], data + 3, length);
         world.now.steady += (hr_ns)data[0] * HR_NS_PER_MS;
         hr_ownership_tick(world.ownership, world.now);

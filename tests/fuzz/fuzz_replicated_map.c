@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "gossip/sync/replicated_map.h"
 
 #define MAP_ENTRIES_MAX 16
@@ -40,7 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     }
     while (bytes >= 2) {
         size_t length = data[0] | (size_t)data[1] << 8;
-        length = length < bytes - 2 ? length : bytes - 2;
+        length = hr_min(length, bytes - 2);
         hr_replicated_map_receive(&replicated_map, 2, (struct hr_span){(const char *)data + 2, length}, &outbox);
         require_sound(&replicated_map);
         data += 2 + length;

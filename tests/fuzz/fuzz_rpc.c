@@ -158,7 +158,9 @@ static void decode_all(struct hr_span bytes)
 static uint64_t hash_of(const struct hr_session_event *event)
 {
     uint64_t hash = hr_plain_hash(&event->kind, sizeof(event->kind), event->consumed);
-    hash = event->has_msgid ? hr_plain_hash(&event->msgid, sizeof(event->msgid), hash) : hash;
+    if (event->has_msgid) {
+        hash = hr_plain_hash(&event->msgid, sizeof(event->msgid), hash);
+    }
     if (event->kind == HR_SESSION_REQUEST || event->kind == HR_SESSION_NOTIFICATION) {
         hash = hr_plain_hash(event->params.at, event->params.bytes, hash + event->method);
     }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "region/transfer/stream.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
@@ -48,7 +49,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     (void)hr_stream_open(&stream, 9);
     while (bytes >= 3) {
         size_t length = data[1] | (size_t)data[2] << 8;
-        length = length > bytes - 3 ? bytes - 3 : length;
+        length = hr_min(length, bytes - 3);
         uint8_t *body = malloc(length + 1);
         memcpy(body, data + 3, length);
         if (data[0] % 2 == 1 && length >= HR_STREAM_HEAD_BYTES) {

@@ -45,7 +45,9 @@ void cluster_describe(struct cluster *cluster, uint32_t index, struct hr_core_co
     if (cluster->configure != NULL) {
         cluster->configure(cluster, index, &config);
     }
-    config.rng_seed = config.rng_seed != 0 ? config.rng_seed : hr_rng_next(&cluster->rng);
+    if (config.rng_seed == 0) {
+        config.rng_seed = hr_rng_next(&cluster->rng);
+    }
     *ret_config = config;
 }
 

@@ -540,7 +540,11 @@ static void go_on_leaving(struct sim *sim, uint32_t index, hr_ns now)
     struct sim_node *node = &sim->nodes[index];
     bool has_left = hr_ownership_leave(node->ownership, now);
     bool is_last = hr_ownership_is_last(node->ownership);
-    node->farewell_until = !is_last ? 0 : node->farewell_until == 0 ? now + FAREWELL_NS : node->farewell_until;
+    if (!is_last) {
+        node->farewell_until = 0;
+    } else if (node->farewell_until == 0) {
+        node->farewell_until = now + FAREWELL_NS;
+    }
     if (has_left || (is_last && now >= node->farewell_until)) {
         region_crash(sim, index);
     }
@@ -617,7 +621,9 @@ bool region_settle(struct sim *sim, hr_ns ns)
                 now_version += hr_ownership_counts(sim->nodes[i].ownership, 0).version;
             }
         }
-        calm_since = now_version == version ? calm_since : sim->now;
+        if (now_version != version) {
+            calm_since = sim->now;
+        }
         version = now_version;
         if (sim->now - calm_since >= SECONDS(2) && region_is_settled(sim)) {
             return true;

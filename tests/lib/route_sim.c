@@ -507,7 +507,9 @@ static void read_attributes(const char *text, struct hr_params *params)
     for (const char *at = text; *at != '\0';) {
         const char *equals = strchr(at, '='), *end = strchr(at, ' ');
         assert_non_null(equals);
-        end = end == NULL ? at + strlen(at) : end;
+        if (end == NULL) {
+            end = at + strlen(at);
+        }
         params->attributes[params->attribute_count++] =
             (struct hr_attribute){{at, (size_t)(equals - at)}, {equals + 1, (size_t)(end - equals - 1)}};
         at = *end == ' ' ? end + 1 : end;

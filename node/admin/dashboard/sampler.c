@@ -35,7 +35,9 @@ static const struct hr_attribute *route_of(const struct hr_observation *observat
         if (hr_span_equal(attribute->name, HR_SPAN("route"))) {
             return attribute;
         }
-        path = hr_span_equal(attribute->name, HR_SPAN("path")) ? attribute : path;
+        if (hr_span_equal(attribute->name, HR_SPAN("path"))) {
+            path = attribute;
+        }
     }
     return path;
 }
@@ -66,7 +68,9 @@ static struct hr_count *route_entry(struct hr_sampler *sampler, const struct hr_
 static void add_to_key(struct hr_key_attributes *key, struct hr_span name, const struct hr_span *value)
 {
     for (uint32_t i = 0; i < key->count; i++) {
-        value = hr_span_equal(key->at[i].name, name) ? NULL : value;
+        if (hr_span_equal(key->at[i].name, name)) {
+            value = NULL;
+        }
     }
     if (value != NULL && key->count < HR_KEY_ATTRIBUTES_MAX) {
         key->at[key->count++] = (struct hr_attribute){name, *value};

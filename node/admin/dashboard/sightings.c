@@ -44,7 +44,9 @@ struct hr_sighting *hr_sightings_note(struct hr_sighting *table, uint32_t count,
     for (uint32_t i = 1; i < SET_ENTRIES && !hr_id128_equal(entry->id, id); i++) {
         bool is_better = hr_id128_equal(set[i].id, id) || set[i].decisions == 0 ||
                          (entry->decisions > 0 && set[i].seen_at < entry->seen_at);
-        entry = is_better ? &set[i] : entry;
+        if (is_better) {
+            entry = &set[i];
+        }
     }
     if (!hr_id128_equal(entry->id, id) || !is_recent(entry, now)) {
         entry->id = id;

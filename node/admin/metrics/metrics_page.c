@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "node/admin/admin.h"
 #include "node/admin/metrics/metrics.h"
 #include "node/admin/status/status.h"
@@ -46,7 +47,7 @@ static bool name_limits(struct sample *sample, const struct hr_limit_set *set)
     }
     for (uint32_t i = 0; i < set->limit_count; i++) {
         struct hr_span name = set->limits[i].name;
-        name.bytes = name.bytes < sizeof(*sample->names) ? name.bytes : sizeof(*sample->names);
+        name.bytes = hr_min(name.bytes, sizeof(*sample->names));
         memcpy(sample->names[i], name.at, name.bytes);
         sample->limits[i] = (struct hr_metrics_limit){
             .name = {sample->names[i], name.bytes},
@@ -230,7 +231,7 @@ static void add_worker(struct sample *sample, const struct hr_control *control, 
     add_use(&source->replies, hr_shard_replies(shard));
     source->replies_evicted += hr_shard_parts(shard).replies->evicted_count;
     source->degraded += holds == NULL ? 0 : hr_holds_counts(holds).degraded;
-    source->store.lag_ns = lag_ns > source->store.lag_ns ? lag_ns : source->store.lag_ns;
+    source->store.lag_ns = hr_max(source->store.lag_ns, lag_ns);
     add_hot(&source->hot, hr_core_hot_counts(control->cores[worker]));
     add_limits(sample, control, worker, now);
     add_answers(sample, shard, worker, now.steady);

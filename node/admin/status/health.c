@@ -398,7 +398,9 @@ static void check_certificates(const struct hr_control *control, struct hr_wall 
     const struct hr_metrics_tally *first = NULL;
     uint32_t count = hr_metrics_read_certificates(&control->doors, all).count;
     for (uint32_t i = 0; i < count; i++) {
-        first = first == NULL || all[i].count <= first->count ? &all[i] : first;
+        if (first == NULL || all[i].count <= first->count) {
+            first = &all[i];
+        }
     }
     int64_t left_s = first == NULL ? INT64_MAX : (int64_t)first->count - now.ns / HR_NS_PER_S;
     if (first != NULL && left_s < (int64_t)EXPIRY_WARNING_DAYS * S_PER_DAY) {

@@ -1,5 +1,6 @@
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "node/admin/status/status.h"
 #include "rpc/msgpack/writer.h"
 
@@ -162,7 +163,7 @@ void hr_add_pools(const struct hr_control *control, uint32_t worker, hr_ns now,
         pool->name = hr_span_of(pools[i].name);
         pool->use.used += uses[i].used;
         pool->use.max += uses[i].max;
-        pool->percent = percent_of(uses[i]) > pool->percent ? percent_of(uses[i]) : pool->percent;
+        pool->percent = hr_max(pool->percent, percent_of(uses[i]));
     }
 }
 

@@ -36,7 +36,9 @@ bool hr_needs_recovery(const struct hr_core *first, const char *region, hr_ns no
     uint32_t known = 0, live = 0;
     for (const struct hr_member *member = members->all; member < members->all + members->count; member++) {
         if (member->state != HR_MEMBER_LEFT && strcmp(member->region, region) == 0) {
-            least = least == NULL || member->id < least->id ? member : least;
+            if (least == NULL || member->id < least->id) {
+                least = member;
+            }
             live += hr_member_is_live(member);
             known++;
         }

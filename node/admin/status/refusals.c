@@ -49,7 +49,9 @@ void hr_refusals_turn(struct hr_control *control, hr_ns now)
     for (unsigned i = 0; i < HR_REFUSAL_CAUSES; i++) {
         struct hr_refusal_cause *one = &control->refusals.causes[i];
         uint64_t count = count_of(control->cores[0], &traffic, causes[i].cause);
-        one->recent_until = count > one->count ? now + RECENT_NS : one->recent_until;
+        if (count > one->count) {
+            one->recent_until = now + RECENT_NS;
+        }
         one->count = count;
         if (causes[i].why != NULL && count > one->logged && now >= one->quiet_until) {
             hr_control_log(control, HR_LOG_WARN, "tls_refused",

@@ -1,3 +1,4 @@
+#include "base/minmax.h"
 #include "node/admin/status/status.h"
 
 struct hr_shard_counts hr_total_counts(const struct hr_control *control)
@@ -52,7 +53,7 @@ hr_ns hr_total_oldest_change(const struct hr_control *control, hr_ns now)
     hr_ns oldest = now;
     for (uint32_t i = 0; i < control->worker_count; i++) {
         hr_ns one = hr_shard_oldest_change(hr_core_shard(control->cores[i]), now);
-        oldest = one < oldest ? one : oldest;
+        oldest = hr_min(oldest, one);
     }
     return oldest;
 }

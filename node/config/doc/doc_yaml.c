@@ -300,7 +300,9 @@ static bool end_value(struct builder *builder, hr_doc_node node, struct extent e
     struct extent *sum = &builder->levels[builder->depth - 1].extent;
     sum->values += extent.values;
     sum->bytes += extent.bytes;
-    sum->depth = extent.depth < sum->depth ? sum->depth : extent.depth + 1;
+    if (extent.depth >= sum->depth) {
+        sum->depth = extent.depth + 1;
+    }
     if (sum->values > HR_DOC_NODES_MAX || sum->bytes > 2 * (uint64_t)HR_DOC_BYTES_MAX ||
         builder->depth + extent.depth > builder->depth_max) {
         return hr_doc_fault(builder->doc, node, builder->problem, "aliases make the file too large or too deep");
@@ -371,7 +373,9 @@ static hr_doc_node take_merge_key(struct hr_doc *doc, struct level *map)
     for (hr_doc_node *link = &doc->nodes[map->node].first; *link != 0; link = &doc->nodes[before].next) {
         const struct node *key = &doc->nodes[*link];
         if (key->is_plain && hr_span_equal(hr_doc_text(doc, *link), HR_SPAN("<<"))) {
-            map->last = map->last == *link ? before : map->last;
+            if (map->last == *link) {
+                map->last = before;
+            }
             doc->nodes[map->node].count--;
             *link = key->next;
             return key->value;

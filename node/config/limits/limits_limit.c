@@ -49,9 +49,15 @@ static void fill_strict_defaults(const hr_doc_node *fields, struct hr_limit *lim
 {
     limit->implies_durability = fields[HR_FIELD_DURABILITY] == 0;
     limit->implies_on_unavailable = fields[HR_FIELD_ON_UNAVAILABLE] == 0;
-    limit->durability = limit->implies_durability ? HR_RESERVED : limit->durability;
-    limit->on_unavailable = limit->implies_on_unavailable ? HR_UNAVAILABLE_DENY : limit->on_unavailable;
-    limit->reserve_ppm = fields[HR_FIELD_RESERVE] == 0 ? HR_RESERVE_PPM_DEFAULT : limit->reserve_ppm;
+    if (limit->implies_durability) {
+        limit->durability = HR_RESERVED;
+    }
+    if (limit->implies_on_unavailable) {
+        limit->on_unavailable = HR_UNAVAILABLE_DENY;
+    }
+    if (fields[HR_FIELD_RESERVE] == 0) {
+        limit->reserve_ppm = HR_RESERVE_PPM_DEFAULT;
+    }
 }
 
 static bool read_scalars(struct hr_limits_reader *r, const hr_doc_node *fields, struct hr_limit *limit)

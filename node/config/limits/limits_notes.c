@@ -282,7 +282,9 @@ static void note_placement(struct hr_notes *notes, const struct hr_limits_file *
 {
     const struct hr_limit *first = NULL;
     for (const struct hr_limit *limit = file->limits; limit < file->limits + file->limit_count; limit++) {
-        first = first == NULL && limit->shard_by.bytes > 0 ? limit : first;
+        if (first == NULL && limit->shard_by.bytes > 0) {
+            first = limit;
+        }
         if (first != NULL && hr_span_equal(first->shard_by, limit->shard_by) &&
             !hr_span_equal(first->shard_with, limit->shard_with)) {
             hr_notes_add(notes,
@@ -301,10 +303,16 @@ static void note_lone_region(struct hr_notes *notes, const struct hr_limits_file
     for (const struct hr_limit *limit = file->limits; limit < file->limits + file->limit_count; limit++) {
         count += hr_limit_is_strict(limit);
         bool is_count = hr_algorithm_resets_each_period(limit->rule.algorithm);
-        first = first == NULL && hr_limit_is_strict(limit) ? limit : first;
-        in_memory = hr_limit_is_strict(limit) && is_count && limit->durability == HR_MEMORY ? limit : in_memory;
+        if (first == NULL && hr_limit_is_strict(limit)) {
+            first = limit;
+        }
+        if (hr_limit_is_strict(limit) && is_count && limit->durability == HR_MEMORY) {
+            in_memory = limit;
+        }
         bool is_weak = limit->durability != HR_RESERVED || limit->on_unavailable != HR_UNAVAILABLE_DENY;
-        weakened = hr_limit_is_strict(limit) && is_weak ? limit : weakened;
+        if (hr_limit_is_strict(limit) && is_weak) {
+            weakened = limit;
+        }
     }
     if (weakened != NULL) {
         hr_notes_add(notes,

@@ -49,7 +49,9 @@ static enum hr_err load(struct hr_span name, struct hr_zone_entry *entry)
 {
     char path[512];
     const char *folder = getenv("TZDIR");
-    folder = folder == NULL || folder[0] == '\0' ? ZONEINFO_FOLDER : folder;
+    if (folder == NULL || folder[0] == '\0') {
+        folder = ZONEINFO_FOLDER;
+    }
     memcpy(entry->name, name.at, name.bytes);
     entry->name[name.bytes] = '\0';
     int count = snprintf(path, sizeof(path), "%s/%s", folder, entry->name);

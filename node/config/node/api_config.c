@@ -132,7 +132,9 @@ const char *hr_api_config_cors_origin(const struct hr_api_config *config, struct
         if (hr_span_equal(origin, hr_span_of(entry))) {
             return entry;
         }
-        any = entry[0] == '*' ? entry : any;
+        if (entry[0] == '*') {
+            any = entry;
+        }
     }
     return any;
 }

@@ -11,7 +11,9 @@ static bool read_share(const struct hr_config_value *value, uint32_t *ret_ppm)
     if (!hr_config_text(value, &text)) {
         return false;
     }
-    text = hr_span_equal(text, HR_SPAN("0")) ? HR_SPAN("0%") : text;
+    if (hr_span_equal(text, HR_SPAN("0"))) {
+        text = HR_SPAN("0%");
+    }
     return hr_percent_parse(text, ret_ppm) == HR_OK ||
            hr_config_must_be(value, "a percentage from 0% to 100%, as 1% or 0.05%");
 }

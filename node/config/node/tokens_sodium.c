@@ -120,7 +120,9 @@ static const char *read_line(struct hr_tokens *tokens, struct hr_span line)
         return "expected ROLE NAME SHA256-HEX, as `headroom token new` prints it";
     }
     const char *wrong = read_owner(role, name, &token);
-    wrong = wrong != NULL ? wrong : read_digest(hex, &token.digest);
+    if (wrong == NULL) {
+        wrong = read_digest(hex, &token.digest);
+    }
     if (wrong != NULL) {
         return wrong;
     }

@@ -163,11 +163,15 @@ static bool write_record(struct hr_core *first, struct hr_backup_cursor *cursor,
         if (end == HR_CAP_EXPORT_STALE) {
             return false;
         }
-        next = end == HR_CAP_EXPORT_MORE ? kind : next;
+        if (end == HR_CAP_EXPORT_MORE) {
+            next = kind;
+        }
     }
     hr_assert(!f.payload.failed); /* each fill function stops while the largest item still fits */
     flush(&f, kind, out);
-    cursor->at = next == kind ? cursor->at : 0;
+    if (next != kind) {
+        cursor->at = 0;
+    }
     cursor->kind = next;
     return true;
 }

@@ -125,7 +125,11 @@ struct hr_core_config hr_core_slice(const struct hr_core_config *whole, struct h
     sizes->shares_max = part_of(sizes->shares_max, slice.count);
     /* All ids of one busy counter go to one worker, so a worker's part has a minimum. */
     uint32_t reply_parts = core.shard.replies_max / WORKER_REPLIES_MIN;
-    reply_parts = reply_parts < 2 ? 2 : reply_parts < slice.count ? reply_parts : slice.count;
+    if (reply_parts < 2) {
+        reply_parts = 2;
+    } else {
+        reply_parts = hr_min(reply_parts, slice.count);
+    }
     core.shard.replies_max = part_of(core.shard.replies_max, reply_parts);
     core.shard.replies_bytes /= reply_parts;
     core.shard.slice = slice;

@@ -64,7 +64,9 @@ bool hr_seeds_init(struct hr_seeds *seeds, const struct hr_node_config *config,
 {
     *seeds = (struct hr_seeds){.next_poll = INT64_MAX};
     for (uint32_t i = 0; i < config->join_count; i++) {
-        seeds->next_poll = hr_host_is_numeric(config->joins[i].host) ? seeds->next_poll : 0;
+        if (!hr_host_is_numeric(config->joins[i].host)) {
+            seeds->next_poll = 0;
+        }
     }
     bool fits = resolve(seeds, config, REFRESH_EARLY_NS);
     fill_spans(seeds, ret_spans);

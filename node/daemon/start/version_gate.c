@@ -25,7 +25,9 @@ static const struct hr_member *find_too_old(const struct hr_members *members, bo
     int32_t surplus = 0;
     for (const struct hr_member *member = members->all; member < members->all + members->count; member++) {
         if (member->state == HR_MEMBER_ALIVE && strcmp(member->region, members->all[members->self].region) == 0) {
-            found = hr_member_is_too_old(member) ? member : found;
+            if (hr_member_is_too_old(member)) {
+                found = member;
+            }
             surplus += hr_member_is_too_old(member) ? 1 : -1;
         }
     }

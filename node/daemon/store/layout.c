@@ -43,7 +43,9 @@ enum hr_err hr_layout_read(struct hr_store *store, uint32_t *ret_workers)
     struct hr_store_loaded loaded;
     *ret_workers = 1;
     enum hr_err err = hr_store_load(store, HR_RECORD_META, visit, ret_workers, &loaded);
-    *ret_workers = loaded.bad > 0 ? 0 : *ret_workers; /* the damaged record may have been this one */
+    if (loaded.bad > 0) {
+        *ret_workers = 0; /* the damaged record may have been this one */
+    }
     return err;
 }
 
@@ -53,7 +55,9 @@ void hr_relayout_note(struct hr_relayout *relayout, const struct hr_record *segm
 {
     uint64_t number;
     if (hr_segment_number(segment->key, &number) == HR_OK && number < UINT64_MAX / 2) {
-        relayout->first = relayout->beyond == 0 ? number : relayout->first;
+        if (relayout->beyond == 0) {
+            relayout->first = number;
+        }
         relayout->beyond = number + 1;
     }
 }
@@ -100,7 +104,9 @@ static enum hr_err delete_old(struct hr_relayout *relayout)
         if (hr_batch_delete(&batch, &key) != HR_OK) { /* the batch is full */
             err = commit(relayout, &batch);
             hr_batch_clear(&batch);
-            err = err == HR_OK ? hr_batch_delete(&batch, &key) : err;
+            if (err == HR_OK) {
+                err = hr_batch_delete(&batch, &key);
+            }
         }
     }
     return err == HR_OK && batch.count > 0 ? commit(relayout, &batch) : err;
@@ -118,8 +124,12 @@ enum hr_err hr_relayout_save(struct hr_relayout *relayout, struct hr_now now)
 enum hr_err hr_relayout_run(struct hr_relayout *relayout, struct hr_now now)
 {
     enum hr_err err = put_layout(relayout, 0);
-    err = err == HR_OK ? hr_relayout_save(relayout, now) : err;
-    err = err == HR_OK ? delete_old(relayout) : err;
+    if (err == HR_OK) {
+        err = hr_relayout_save(relayout, now);
+    }
+    if (err == HR_OK) {
+        err = delete_old(relayout);
+    }
     return err == HR_OK ? put_layout(relayout, relayout->count) : err;
 }
 
@@ -139,7 +149,9 @@ enum hr_err hr_relayout_drop_caps(struct hr_relayout *relayout, struct hr_now no
         hr_batch_init(&batch, memory, sizeof(memory));
         err = hr_store_load(relayout->store, HR_RECORD_CAP, visit_to_delete, &batch, &loaded);
         has_more = err == HR_E_FULL;
-        err = (err == HR_OK || has_more) && batch.count > 0 ? commit(relayout, &batch) : err;
+        if ((err == HR_OK || has_more) && batch.count > 0) {
+            err = commit(relayout, &batch);
+        }
     }
     return err;
 }

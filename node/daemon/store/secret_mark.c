@@ -53,7 +53,9 @@ enum hr_err hr_secret_mark_read(struct hr_store *store, const struct hr_hash_key
     struct reading reading = {mark_of(secret), {.mark = HR_SECRET_UNMARKED}};
     enum hr_err err = hr_store_load(store, HR_RECORD_META, visit, &reading, &loaded);
     for (size_t i = 0; i < sizeof(uses) / sizeof(uses[0]) && reading.stored.mark == HR_SECRET_OTHER; i++) {
-        err = err != HR_OK || reading.stored.is_used ? err : hr_store_load(store, uses[i], note_use, &reading, &loaded);
+        if (err == HR_OK && !reading.stored.is_used) {
+            err = hr_store_load(store, uses[i], note_use, &reading, &loaded);
+        }
     }
     if (err == HR_OK) {
         *ret_stored = reading.stored;

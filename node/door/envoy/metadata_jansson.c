@@ -82,7 +82,9 @@ size_t hr_envoy_metadata_bytes(const struct hr_envoy_request *request)
 
 json_t *hr_envoy_metadata_with(json_t *metadata, const char *key, struct hr_span text)
 {
-    metadata = metadata != NULL ? metadata : json_object();
+    if (metadata == NULL) {
+        metadata = json_object();
+    }
     (void)json_object_set_new(metadata, key, json_stringn(text.at, text.bytes));
     return metadata;
 }

@@ -59,7 +59,9 @@ bool hr_envoy_native_wants(const struct hr_envoy_request *request, enum hr_metho
 {
     const struct hr_envoy_descriptor *first = first_for(request, method);
     for (size_t i = 0; method == HR_METHOD_CHECK && i < request->descriptor_count; i++) {
-        first = method_of(&request->descriptors[i]) == method ? first : NULL;
+        if (method_of(&request->descriptors[i]) != method) {
+            first = NULL;
+        }
     }
     /* A report's hits are the status. That is 0 if the client left early, which says nothing about the upstream. */
     return first != NULL && (method != HR_METHOD_REPORT || (first->hits >= 100 && first->hits <= 999));
@@ -126,7 +128,9 @@ static bool add(struct attributes *attributes, struct hr_envoy_entry entry, cons
     struct hr_span name = name_of(entry.key, room);
     for (uint32_t i = 0; i < attributes->count; i++) {
         if (hr_span_equal(attributes->names[i], name)) {
-            attributes->payers[i] = attributes->payers[i] != NULL ? attributes->payers[i] : payer;
+            if (attributes->payers[i] == NULL) {
+                attributes->payers[i] = payer;
+            }
             return true;
         }
     }
@@ -264,7 +268,9 @@ static void pack_costs(const struct hr_envoy_request *request, enum hr_method me
 {
     bool is_check = method == HR_METHOD_CHECK, is_one = has_one_cost(request, method);
     uint64_t cost = is_check ? hr_max(request->hits, 1U) : 0;
-    cost = is_one ? hr_envoy_cost(request, &request->descriptors[0]) : cost;
+    if (is_one) {
+        cost = hr_envoy_cost(request, &request->descriptors[0]);
+    }
     bool is_look = is_check && cost == 0; /* it asks whether one request would be admitted */
     bool has_key_costs = !is_one || is_look || method == HR_METHOD_CHARGE;
     char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];

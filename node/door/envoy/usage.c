@@ -83,7 +83,9 @@ static void put_text(struct labels *labels, struct hr_span text)
     text.bytes = hr_min(text.bytes, (size_t)HR_ENVOY_LABEL_BYTES_MAX);
     for (size_t i = 0, address_end = 0; i < text.bytes && labels->count <= LABEL_COUNT; i++) {
         uint8_t byte = (uint8_t)text.at[i];
-        address_end = i < address_end ? address_end : i + ipv4_bytes((struct hr_span){text.at + i, text.bytes - i});
+        if (i >= address_end) {
+            address_end = i + ipv4_bytes((struct hr_span){text.at + i, text.bytes - i});
+        }
         if (byte == '.' && !labels->hides_dots && i >= address_end) {
             begin_label(labels);
         } else {

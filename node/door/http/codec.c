@@ -1,5 +1,6 @@
 #include "node/door/http/codec.h"
 
+#include "base/minmax.h"
 #include "node/door/common/common.h"
 #include "node/door/http/http.h"
 #include "rpc/msgpack/frame.h"
@@ -138,7 +139,7 @@ static size_t read_body(struct hr_http_session *session, struct hr_span arrived)
 {
     struct gathering gathering = {.session = session, .piece = HR_SPAN("")};
     struct hr_http_body body = {.take = gather, .context = &gathering};
-    arrived.bytes = arrived.bytes < session->body_bytes_left ? arrived.bytes : session->body_bytes_left;
+    arrived.bytes = hr_min(arrived.bytes, session->body_bytes_left);
     size_t consumed = hr_http_read_body(&session->reader, arrived, &body);
     session->body_bytes_left -= consumed;
     if (!body.is_whole || session->body.bytes > 0) {

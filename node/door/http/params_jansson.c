@@ -122,7 +122,9 @@ bool hr_http_pack_params(struct hr_packer *params, struct hr_span body, bool is_
         return false;
     }
     const char *why = json_is_object(root) ? NULL : "the body must be a JSON object";
-    why = why == NULL && is_peek ? make_peek(root) : why;
+    if (why == NULL && is_peek) {
+        why = make_peek(root);
+    }
     if (why == NULL && !pack_value(params, root, 0)) {
         why = "the body is nested too deeply";
     }

@@ -39,7 +39,9 @@ static void advance(struct reader *reader)
     const char *start = skip_blanks(reader->rest.at, end), *at = start < end ? start + 1 : end;
     if (start < end && (*start == '\'' || *start == '"')) {
         const char *quote = memchr(at, *start, (size_t)(end - at));
-        at = quote != NULL ? quote + 1 : at;
+        if (quote != NULL) {
+            at = quote + 1;
+        }
     }
     while (at < end && (is_name_byte(*start) || *start == '-') && is_name_byte(*at)) {
         at++;

@@ -114,7 +114,9 @@ static void take_due(struct hr_loose_batch *batch, struct hr_now now)
         }
     }
     batch->has_due = batch->next_worker < batch->worker_count;
-    batch->next_worker = batch->has_due ? batch->next_worker : 0;
+    if (!batch->has_due) {
+        batch->next_worker = 0;
+    }
 }
 
 /* Goes round one queue at most once. False: it has stopped at a full window, or at the end of the batch. */
@@ -197,7 +199,9 @@ static void update_link(struct hr_loose_batch *batch, uint32_t region, hr_ns now
         link->late_ns[priority] = 0;
         for (uint32_t worker = 0; worker < batch->worker_count; worker++) {
             struct hr_usage_queue *queue = &pool_of(batch, worker)->queues[region][priority];
-            queue->since = queue->count == 0 || !is_expected ? now : queue->since;
+            if (queue->count == 0 || !is_expected) {
+                queue->since = now;
+            }
             link->waiting += queue->count;
             link->late_ns[priority] = hr_max(link->late_ns[priority], hr_usage_queue_age(queue, now));
         }

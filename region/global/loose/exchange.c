@@ -173,8 +173,10 @@ static void send_heartbeats(struct hr_loose *loose, hr_ns now)
             struct hr_le_writer out =
                 begin_message(loose, peer, (struct hr_loose_head){.map = needs_map ? loose->map : NULL}, now);
             send_message(loose, peer, &out);
-            peer->sent_map = needs_map ? loose->map_version : peer->sent_map;
-            peer->sent_map_at = needs_map ? now : peer->sent_map_at;
+            if (needs_map) {
+                peer->sent_map = loose->map_version;
+                peer->sent_map_at = now;
+            }
         }
     }
 }
@@ -238,7 +240,9 @@ static void drain(struct hr_loose *loose, struct hr_now now)
     for (uint32_t region = 0; region < regions && loose->batch.count > 0; region++) {
         send_batch(loose, region, now.steady);
     }
-    loose->drained_at = loose->batch.has_due ? loose->drained_at : now.steady;
+    if (!loose->batch.has_due) {
+        loose->drained_at = now.steady;
+    }
 }
 
 /* --- scans --- */
@@ -488,7 +492,9 @@ void hr_loose_load(struct hr_loose *loose, const struct hr_limit_set *set)
 
 void hr_loose_leave(struct hr_loose *loose)
 {
-    loose->phase = loose->phase == RUNNING ? LEAVING : loose->phase;
+    if (loose->phase == RUNNING) {
+        loose->phase = LEAVING;
+    }
 }
 
 void hr_loose_stop(struct hr_loose *loose, hr_ns now)

@@ -22,7 +22,9 @@ uint64_t hr_in_flight_begin(struct hr_in_flight *flight, struct hr_loose_peer *p
 {
     hr_assert(hr_in_flight_has_room(flight, 1, 0));
     hr_assert(peer->id != 0);
-    peer->window.busy_since = peer->window.used == 0 ? now : peer->window.busy_since;
+    if (peer->window.used == 0) {
+        peer->window.busy_since = now;
+    }
     *message_of(flight, ++flight->begun) = (struct hr_in_flight_message){
         .peer = peer, .to = peer->id, .generation = peer->generation, .sent_at = now, .first = flight->next};
     return flight->begun;
@@ -83,7 +85,9 @@ void hr_in_flight_acknowledge(struct hr_in_flight *flight, uint64_t from, uint64
     uint64_t next = next_rejected(rejected);
     for (uint32_t i = 0; i < message->count; i++) {
         finish_report(flight, message->first + i, i >= next);
-        next = i == next ? next_rejected(rejected) : next;
+        if (i == next) {
+            next = next_rejected(rejected);
+        }
     }
     if (has_same_peer(message)) {
         message->peer->window.busy_since = hr_max(message->peer->window.busy_since, message->sent_at);

@@ -183,7 +183,9 @@ struct hr_usage_origin hr_loose_peers_receive(struct hr_loose_peers *peers, uint
     }
     update_contact(peers, peer, now);
     update_routes(peers, peer->region);
-    region->heard_at = region->has_owners ? now : region->heard_at;
+    if (region->has_owners) {
+        region->heard_at = now;
+    }
     return (struct hr_usage_origin){
         .region = peer->region,
         .age_ns = head->span_ns + round_trip_ns,
@@ -201,7 +203,9 @@ bool hr_loose_peers_are_aligned(const struct hr_loose_peers *peers, uint32_t par
     for (uint32_t region = 0; region < peers->config.count; region++) {
         const struct hr_loose_route route = peers->regions[region].routes[partition];
         hr_ns offset_ns = route.claim == 0 ? 0 : peers->all[route.member].skew_ns % window_ns;
-        offset_ns = offset_ns < 0 ? -offset_ns : offset_ns;
+        if (offset_ns < 0) {
+            offset_ns = -offset_ns;
+        }
         if (hr_min(offset_ns, window_ns - offset_ns) > (window_ns - 1) / 4) {
             return false;
         }
@@ -310,7 +314,9 @@ hr_ns hr_loose_peers_late_ns(const struct hr_loose_peers *peers, uint32_t region
     hr_ns late_ns = 0;
     for (uint32_t member = 0; member < peers->members->count; member++) {
         const struct hr_loose_peer *peer = &peers->all[member];
-        late_ns = peer->is_up && peer->region == region ? hr_max(late_ns, peer->late_ns) : late_ns;
+        if (peer->is_up && peer->region == region) {
+            late_ns = hr_max(late_ns, peer->late_ns);
+        }
     }
     return late_ns;
 }

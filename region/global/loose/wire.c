@@ -154,7 +154,9 @@ static void read_compact(struct hr_le_reader *in, struct hr_loose_last *last, bo
     report->epoch = (struct hr_usage_epoch){(uint32_t)(epoch / 2), epoch % 2 != 0};
     report->totals.spent = spent >> SPENT_SHIFT;
     report->totals.refunded = (spent & SPENT_REFUNDED) != 0 ? hr_varint_read_up_to(in, HR_COST_MAX) : 0;
-    last->period = (spent & SPENT_PERIOD) != 0 ? hr_varint_read(in) : last->period;
+    if ((spent & SPENT_PERIOD) != 0) {
+        last->period = hr_varint_read(in);
+    }
     report->period = (int64_t)last->period;
     if (kind == HR_USAGE_PERIODIC) {
         report->totals.generation = read_difference(in, &last->second, UINT32_MAX) << HR_USAGE_RANDOM_BITS;
@@ -238,7 +240,9 @@ bool hr_loose_read_report(struct hr_le_reader *in, struct hr_loose_rules *rules,
     if (rules->is_compact) {
         read_compact(in, &rules->last[slot], (flags & REPORT_EPOCH) != 0, report);
     } else {
-        report->epoch = (flags & REPORT_EPOCH) != 0 ? hr_usage_read_epoch(in) : report->epoch;
+        if ((flags & REPORT_EPOCH) != 0) {
+            report->epoch = hr_usage_read_epoch(in);
+        }
         report->totals = hr_usage_read_totals(in, report->rule.algorithm);
     }
     read_numbers(in, rules->is_compact, report);

@@ -72,7 +72,11 @@ void hr_cap_link_cut(struct hr_cap_link *link, const struct hr_cap_times *times)
 static void begin_boot(struct hr_cap_link *link, const struct hr_cap_times *times, const struct hr_cap_header *header)
 {
     hr_ns until = link->echoed_at + times->lease_void;
-    link->stale_until = header->is_sole ? HR_CAP_LONG_AGO : until > link->stale_until ? until : link->stale_until;
+    if (header->is_sole) {
+        link->stale_until = HR_CAP_LONG_AGO;
+    } else {
+        link->stale_until = hr_max(link->stale_until, until);
+    }
     if (link->peer != 0) {
         open_session(link);
     }

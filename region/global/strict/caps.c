@@ -478,7 +478,9 @@ static void leave_partner(struct hr_caps *caps, uint32_t region, uint32_t partit
     struct hr_caps_partner *from = hr_caps_partner_of(caps, region, partition);
     struct hr_caps_counter *counter = NULL;
     while ((counter = next_in_partition(caps, partition, counter)) != NULL) {
-        to->hot_at = from == NULL ? to->hot_at : hr_max(to->hot_at, from->hot_at);
+        if (from != NULL) {
+            to->hot_at = hr_max(to->hot_at, from->hot_at);
+        }
         if (from != NULL && !counter->is_cover && hr_lend_has_loan(&counter->lend, region)) {
             hr_cap_link_cut(&from->link, &caps->times);
         }

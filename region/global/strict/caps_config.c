@@ -63,7 +63,9 @@ static enum hr_err fill_bank(struct hr_caps *caps, uint32_t bank, const struct h
     }
     for (uint32_t i = 0; i < count; i++) {
         struct hr_caps_limit *limit = hr_caps_find_limit(caps, limits[i].number);
-        limit = limit == NULL ? free_place(caps) : limit;
+        if (limit == NULL) {
+            limit = free_place(caps);
+        }
         if (limit == NULL) {
             return HR_E_TOO_MANY;
         }
@@ -97,7 +99,9 @@ void hr_caps_follow_epoch(struct hr_caps *caps, struct hr_caps_counter *counter,
         lend->epoch_done = lend->epoch; /* a new epoch begins only after the last was adopted */
         hr_lend_adopt(lend, &limit->banks[caps->bank].lend, caps->epoch, counter->id.lo, context);
     }
-    lend->epoch_done = caps->is_adopted ? lend->epoch : lend->epoch_done;
+    if (caps->is_adopted) {
+        lend->epoch_done = lend->epoch;
+    }
     lend->share->generation = caps->generation;
 }
 

@@ -59,7 +59,9 @@ static void mark_partners_of(struct hr_caps *caps, struct hr_caps_counter *count
         if (partner == NULL) {
             continue;
         }
-        partner->hot_at = counter->is_hot ? now : partner->hot_at;
+        if (counter->is_hot) {
+            partner->hot_at = now;
+        }
         if (!counter->is_cover) {
             partner->next_flags.is_lending |= hr_lend_has_loan(&counter->lend, k);
             partner->next_flags.is_stuck |= hr_lend_is_stuck(&counter->lend, k, context);
@@ -329,7 +331,9 @@ static void move_cover(struct hr_caps *caps, struct hr_caps_counter *counter, co
 static void move_lend(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_cap_context *context)
 {
     struct hr_lend *lend = &counter->lend;
-    counter->asked_at = lend->share->asked > 0 ? context->now : counter->asked_at;
+    if (lend->share->asked > 0) {
+        counter->asked_at = context->now;
+    }
     if (is_idle(caps, counter, context->now)) {
         lend->demand = 0;
     }
@@ -469,7 +473,9 @@ void hr_caps_tick(struct hr_caps *caps, hr_ns now, struct hr_outbox *outbox)
     }
     review_visited(caps, now);
     caps->push_at = caps->due.count + caps->turn.count > 0 ? now + caps->times.gap : INT64_MAX;
-    caps->tick_at = is_regular ? next_tick(caps, now) : caps->tick_at;
+    if (is_regular) {
+        caps->tick_at = next_tick(caps, now);
+    }
 }
 
 /* ---- receiving ---- */

@@ -193,7 +193,9 @@ bool hr_cover_rule_spread(struct hr_cover_rule *rule)
     int64_t sum = 0, least = INT32_MAX;
     for (uint32_t k = 0; k < rule->count; k++) {
         sum += rule->weights[k];
-        least = rule->weights[k] > 0 ? hr_min(least, rule->weights[k]) : least;
+        if (rule->weights[k] > 0) {
+            least = hr_min(least, rule->weights[k]);
+        }
     }
     rule->is_spread = rule->total >= hr_count_members(rule->count, rule->weights) &&
                       hr_mul_div(rule->total, least, hr_max(1, sum)) == 0;
@@ -375,7 +377,9 @@ static void adopt_in_window(const struct hr_cover *cover, struct hr_cover_window
     for (uint32_t k = 0; k < cover->rule->count && is_down; k++) {
         is_down = !hr_cover_is_member(cover, k) || window->rows[k].low >= cover->epoch;
     }
-    window->epoch_done = is_down ? cover->epoch : window->epoch_done;
+    if (is_down) {
+        window->epoch_done = cover->epoch;
+    }
 }
 
 /* New windows use the new epoch once every member has lowered in all windows that it had begun or prepared. A member's
@@ -476,7 +480,9 @@ static struct hr_cover_usage usage_of(const struct hr_cover *cover, const struct
     int64_t base_share = base_share_of(cover, window, k), units = hr_max(0, base_share + row->out - row->in);
     int64_t reserve = hr_cover_reserve_of(cover->rule, base_share, &cover->when), rights = units - row->usage.spent;
     if (row->demand >= 0) {
-        reserve = row->spare < units - base_share ? 0 : reserve; /* it has begun to spend what it borrowed */
+        if (row->spare < units - base_share) {
+            reserve = 0; /* it has begun to spend what it borrowed */
+        }
         rights = row->spare > 0 || units <= reserve + 1 ? hr_max(0, row->spare + reserve) : 0;
     }
     return (struct hr_cover_usage){.spent = units - rights, .kept = hr_max(0, hr_min(rights, reserve))};
@@ -616,7 +622,9 @@ void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *sn
         window->lost = snapshot->lost;
     }
     window->is_dirty |= snapshot->is_unsaved;
-    window->used = cover->rule->has_windows ? snapshot->charged : window->used;
+    if (cover->rule->has_windows) {
+        window->used = snapshot->charged;
+    }
     if (window->charged != INT64_MAX) {
         window->charged = window->charged_wanted = snapshot->charged;
     }

@@ -116,7 +116,9 @@ static void weigh_one(int64_t spare, int64_t demand, int64_t pool, int64_t all_d
     int64_t want = is_demand ? hr_min(target_up, demand / DEMAND_UNIT + 1) : 0;
     int64_t enough = (want + 1) / 2; /* waiting until half is spent keeps units from going back and forth */
     *ret_lacks = demand > 0 && spare < enough ? want - spare : 0;
-    *ret_lacks = spare < 0 ? hr_max(*ret_lacks, -spare) : *ret_lacks; /* a debt, or a waiting request */
+    if (spare < 0) {
+        *ret_lacks = hr_max(*ret_lacks, -spare); /* a debt, or a waiting request */
+    }
     *ret_over = *ret_lacks == 0 ? hr_max(0, spare - hr_max(target, is_demand)) : 0;
 }
 
@@ -127,7 +129,9 @@ static int64_t set_aside(uint32_t count, int64_t *needs, int64_t *spares, int64_
     for (uint32_t turn = 0; turn < count; turn++) {
         uint32_t least = 0;
         for (uint32_t k = 1; k < count; k++) {
-            least = needs[k] < needs[least] ? k : least;
+            if (needs[k] < needs[least]) {
+                least = k;
+            }
         }
         if (needs[least] <= pool && !hr_defect(REQUEST_STARVES)) {
             spares[least] -= needs[least];
@@ -166,7 +170,9 @@ static uint32_t richest(const struct hr_cover *cover, const struct balance *bala
 {
     uint32_t best = 0;
     for (uint32_t k = 1; k < cover->rule->count; k++) {
-        best = balance->over[k] > balance->over[best] ? k : best;
+        if (balance->over[k] > balance->over[best]) {
+            best = k;
+        }
     }
     return best;
 }
@@ -176,7 +182,9 @@ static int64_t transfer_size(const struct hr_cover *cover, struct hr_cover_row *
 {
     int64_t lacks = balance->lacks[k];
     int64_t units = hr_mul_div(balance->over[cover->self], lacks, hr_max(balance->all_over, balance->all_lacks));
-    row->short_since = row->short_since == HR_CAP_LONG_AGO ? context->now : row->short_since;
+    if (row->short_since == HR_CAP_LONG_AGO) {
+        row->short_since = context->now;
+    }
     bool is_overdue = context->now - row->short_since > 3 * period_ns(cover, context->times);
     if (units < lacks && (cover->self == richest(cover, balance) || is_overdue)) {
         units = hr_max(units, 1);
@@ -312,7 +320,9 @@ static void return_units(struct hr_cover *cover, struct hr_cover_window *window,
 {
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         int64_t loan = loan_from(cover, window, k), units = units_to_return(cover, window);
-        units = loan > 0 ? hr_max(units, hr_min(loan, idle_units(cover, window))) : units;
+        if (loan > 0) {
+            units = hr_max(units, hr_min(loan, idle_units(cover, window)));
+        }
         if (units > 0 && cover->rule->weights[k] > 0 && may_send(cover, window, k, context)) {
             send_units(cover, window, k, units);
         }

@@ -291,7 +291,9 @@ static void follow(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *l
     }
     if (!hr_cap_link_may_use(link, now)) {
         debt->rate = debt->depth = debt->returned = 0;
-        debt->number = hr_defect(LEASE_REVIVES) ? 0 : debt->number;
+        if (hr_defect(LEASE_REVIVES)) {
+            debt->number = 0;
+        }
     }
 }
 
@@ -344,7 +346,9 @@ static void accept_grant(struct hr_lend *lend, uint32_t from, const struct hr_le
     int64_t deeper = grant->depth - debt->depth; /* NOLINT(clang-analyzer-deadcode.DeadStores): for a defect */
     bool is_newer = grant->number > debt->number;
     if (is_newer || (hr_defect(GRANT_OLDER) && grant->number != 0)) {
-        debt->number = is_newer ? grant->number : debt->number;
+        if (is_newer) {
+            debt->number = grant->number;
+        }
         debt->rate = grant->rate;
         debt->depth = grant->depth;
         debt->returned = 0;

@@ -106,7 +106,9 @@ static void target_depth(const struct hr_lend *lend, const struct hr_cap_times *
         sum += target->rate[k];
     }
     for (uint32_t k = 0; k < lend->rule->count; k++) {
-        target->rate[k] = sum > rate_max ? hr_mul_div(target->rate[k], hr_max(0, rate_max), sum) : target->rate[k];
+        if (sum > rate_max) {
+            target->rate[k] = hr_mul_div(target->rate[k], hr_max(0, rate_max), sum);
+        }
         target->depth[k] = rate_max > 0 ? hr_mul_div(target->rate[k], hr_max(0, depth_max), rate_max) : 0;
     }
 }
@@ -164,11 +166,15 @@ static void lower(struct hr_lend *lend, const struct hr_lend_target *target, con
             loan->large_since = HR_CAP_LONG_AGO;
             continue;
         }
-        loan->large_since = loan->large_since == HR_CAP_LONG_AGO ? now : loan->large_since;
+        if (loan->large_since == HR_CAP_LONG_AGO) {
+            loan->large_since = now;
+        }
         if (now - loan->large_since < grace) {
             continue;
         }
-        loan->recalled_at = loan->rate_top == loan->grant.rate ? now : loan->recalled_at;
+        if (loan->rate_top == loan->grant.rate) {
+            loan->recalled_at = now;
+        }
         loan->large_since = HR_CAP_LONG_AGO;
         loan->grant.rate = hr_min(loan->grant.rate, round_down(lend, target->rate[k]));
         loan->grant.depth = hr_min(loan->grant.depth, round_down(lend, target->depth[k]));

@@ -31,7 +31,9 @@ static void deal_depth(const struct hr_lend *lend, const int64_t *fair, int64_t 
     for (; left > 0; left--) {
         uint32_t best = 0;
         for (uint32_t k = 1; k < rule->count; k++) {
-            best = claims[k] > claims[best] ? k : best;
+            if (claims[k] > claims[best]) {
+                best = k;
+            }
         }
         if (claims[best] <= 0) {
             break;
@@ -96,7 +98,9 @@ static void claims_of(const struct hr_lend *lend, const int64_t *fair, const int
     }
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         bool has_part = tokens[k] > 0 && tokens[k] >= hr_mul_div(depth, ret_claims[k], hr_max(1, all));
-        ret_claims[k] = has_part ? 0 : ret_claims[k];
+        if (has_part) {
+            ret_claims[k] = 0;
+        }
     }
 }
 

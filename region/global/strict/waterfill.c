@@ -50,7 +50,9 @@ void hr_waterfill(uint32_t count, const int64_t *needs, const int64_t *weights, 
             continue;
         }
         for (uint32_t k = 0; k < count; k++) {
-            ret_parts[k] = is_done[k] ? ret_parts[k] : hr_mul_div(whole, weights[k], weight);
+            if (!is_done[k]) {
+                ret_parts[k] = hr_mul_div(whole, weights[k], weight);
+            }
         }
         return;
     }

@@ -192,7 +192,9 @@ static void a_bucket_gives_burst_and_refill_and_a_sliding_log_never_more_than_n_
     static const uint64_t expected[] = {1999, 1000};
     for (size_t i = 0; i < COUNT(algorithms); i++) {
         struct hr_rule rule = bucket(algorithms[i], 1000, SECONDS(3600), 1000);
-        rule.rate = i == 0 ? rule.rate : 0;
+        if (i != 0) {
+            rule.rate = 0;
+        }
         struct fixture fixture;
         open_one(&fixture, rule);
         uint64_t admitted = 0;

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "base/rng.h"
 #include "limiter/adjust/adjust.h"
 #include "tests/lib/limiter_fixture.h"
@@ -808,7 +809,7 @@ static void a_jumping_wall_clock_spends_no_day_twice(void **state)
         uint64_t spent[64] = {0}, latest = 0;
         for (uint64_t step = 0; step < 200; step++) {
             uint64_t day = hr_rng_below(&rng, 5 + step * (COUNT(spent) - 5) / 200);
-            latest = day > latest ? day : latest;
+            latest = hr_max(latest, day);
             fixture.now.steady += HR_NS_PER_S;
             fixture.now.wall.ns = DAYS(20000 + (int64_t)day) + (int64_t)hr_rng_below(&rng, (uint64_t)DAYS(1));
             if (hr_rng_chance(&rng, 1, 4)) {

@@ -421,7 +421,9 @@ static bool read_domain(const struct reader *r, const struct hr_envoy_config *co
                             "MERGE_DOMAIN_CONFIG to true",
                             hr_doc_shown(name), name.at);
     }
-    domain = domain != NULL ? domain : add_node(r, place, NULL, entry);
+    if (domain == NULL) {
+        domain = add_node(r, place, NULL, entry);
+    }
     return domain != NULL && read_descriptors(r, fields.of[KEY_DESCRIPTORS], domain);
 }
 

@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "base/minmax.h"
+
 #define BLOCK_BYTES_MIN (64U << 10)
 
 struct hr_arena_block {
@@ -28,7 +30,7 @@ void hr_arena_deinit(struct hr_arena *arena)
 
 static bool add_block(struct hr_arena *arena, size_t bytes)
 {
-    bytes = bytes > BLOCK_BYTES_MIN ? bytes : BLOCK_BYTES_MIN;
+    bytes = hr_max(bytes, BLOCK_BYTES_MIN);
     if (bytes > HR_ARENA_HEAP_BYTES_MAX - arena->heap_bytes) {
         return false;
     }

@@ -137,8 +137,12 @@ static wire_status *fill_status(struct whole_status *whole, const struct hr_envo
  * status that is over. So one decision shows its limit once, and no status is over if waiting does not help. */
 static void fit_to_headers(wire_status *status, bool is_first)
 {
-    status->current_limit = is_first ? status->current_limit : NULL;
-    status->code = status->duration_until_reset == NULL ? code_of(false) : status->code;
+    if (!is_first) {
+        status->current_limit = NULL;
+    }
+    if (status->duration_until_reset == NULL) {
+        status->code = code_of(false);
+    }
 }
 
 struct whole_headers {

@@ -205,7 +205,9 @@ static enum hr_err add_to_window(struct hr_cap_keeper *keeper, const struct hr_c
                                  struct hr_cover_snapshot *window, bool has_log)
 {
     struct hr_cover_snapshot_row *own = &window->rows[keeper->config.regions.self];
-    window->lost = hr_defect(RESTORE_UNFORFEITS) ? 0 : window->lost;
+    if (hr_defect(RESTORE_UNFORFEITS)) {
+        window->lost = 0;
+    }
     window->lost = hr_max(0, window->lost - hr_max(0, saved->units - own->out_base));
     window->charged = hr_min(window->charged + hr_max(0, saved->used - own->in_base), UNITS_MAX);
     own->out_base = hr_max(own->out_base, saved->units);

@@ -112,7 +112,9 @@ static void load(const struct hr_cap_keeper *keeper, struct hr_allocation *alloc
     share->is_fresh = share->wants_notice = false;
     if (known.at == HR_CAP_LONG_AGO) {
         share->level = rule->depth; /* sizing cuts this down to the base share */
-        share->at = keeper->epochs.reweighed.epoch != 0 ? keeper->epochs.reweighed.at - 1 : share->at;
+        if (keeper->epochs.reweighed.epoch != 0) {
+            share->at = keeper->epochs.reweighed.at - 1;
+        }
         share->lent_until = hr_min(share->lent_until, share->at); /* that may lie before the clock's zero */
         return;
     }

@@ -61,7 +61,9 @@ void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocatio
         int64_t token = limit->lend.token, depth = is_final ? share * token : allocation->share.size.depth;
         allocation->share.level = hr_min(allocation->share.level, units > depth / token ? 0 : depth - units * token);
     } else if (allocation->kind == HR_ALLOCATION_ESCROW) {
-        units = is_final ? units : hr_min(units, share); /* until then, its cell keeps the rest */
+        if (!is_final) {
+            units = hr_min(units, share); /* until then, its cell keeps the rest */
+        }
         allocation->escrow.used = (uint64_t)hr_max((int64_t)allocation->escrow.used, units);
     } else {
         hr_limiter_update_guard(limiter, allocation->id, allocation->number, keeper->now);

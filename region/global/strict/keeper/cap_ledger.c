@@ -222,7 +222,9 @@ struct hr_cap_entry *hr_cap_ledger_put_window(struct hr_cap_ledger *ledger, stru
     if (needs_rows && !has_rows && ledger->row_pool.used == ledger->row_pool.max) {
         return NULL;
     }
-    entry = entry != NULL ? entry : hr_cap_ledger_get(ledger, id, limit, slot);
+    if (entry == NULL) {
+        entry = hr_cap_ledger_get(ledger, id, limit, slot);
+    }
     if (entry == NULL) {
         return NULL;
     }

@@ -13,7 +13,9 @@
 static void note_lone_past(struct hr_cap_keeper *keeper)
 {
     keeper->past.was_lone = true;
-    keeper->past.origin = keeper->past.origin == HR_CAP_ORIGIN_UNKNOWN ? HR_CAP_ORIGIN_NEW : keeper->past.origin;
+    if (keeper->past.origin == HR_CAP_ORIGIN_UNKNOWN) {
+        keeper->past.origin = HR_CAP_ORIGIN_NEW;
+    }
 }
 
 void hr_cap_lone_trust(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_cap_trust trust)

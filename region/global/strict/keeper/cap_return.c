@@ -142,7 +142,9 @@ static bool take_window(struct hr_cap_keeper *keeper, const struct hr_caps_write
         } else {
             undo_restore(&window, own);
             add_window(&window, former);
-            window.boot = window.boot != 0 ? window.boot : mark->log;
+            if (window.boot == 0) {
+                window.boot = mark->log;
+            }
         }
         window.count = keeper->config.regions.count;
         own->boot = HR_CAP_BOOT_RETURNED | (uint64_t)next.within << 32 | next.last;
@@ -272,12 +274,18 @@ uint32_t hr_cap_keeper_forfeited(struct hr_cap_keeper *keeper, struct hr_now now
         if (!keeper->local.rules.at[i].is_shadow && hr_cap_limit_in_force(keeper, number, &limit) && limit.is_cover &&
             limit.cover.has_log && limit.cover.weights[keeper->config.regions.self] > 0) {
             struct hr_cover_when when = host->when(host->context, (struct hr_id128){0}, number, now.steady);
-            when.age_ns = when.length_ns == 0 ? INT64_MAX : when.age_ns; /* without windows it never ends */
-            longest = !has_counts || when.age_ns > longest.age_ns ? when : longest;
+            if (when.length_ns == 0) {
+                when.age_ns = INT64_MAX; /* without windows it never ends */
+            }
+            if (!has_counts || when.age_ns > longest.age_ns) {
+                longest = when;
+            }
             has_counts = true;
         }
     }
-    longest.age_ns = longest.length_ns == 0 ? 0 : longest.age_ns;
+    if (longest.length_ns == 0) {
+        longest.age_ns = 0;
+    }
     for (uint32_t p = 0; has_counts && p < HR_PARTITIONS; p++) {
         count += keeper->partitions.holding[p] == HR_HOLDING && !keeper->partitions.marks[p].is_origin_pending &&
                  hr_caps_forfeits_until(&keeper->caps->ownerships[p], true, &longest, now.steady) >= longest.label;

@@ -29,7 +29,9 @@ void hr_cap_keeper_status(const struct hr_cap_keeper *keeper, hr_ns now, struct 
             const struct hr_cap_link *link = hr_caps_link(keeper->caps, k, p);
             if (link != NULL && link->peer != 0) {
                 hr_ns age = now - link->stamp_at, *shown = &ret_status->regions[k].contact_age_ns;
-                *shown = *shown < 0 || age < *shown ? age : *shown;
+                if (*shown < 0 || age < *shown) {
+                    *shown = age;
+                }
                 ret_status->regions[k].is_up |= age < HR_CAP_LEASE_NS && now - link->heard_at < HR_CAP_LEASE_NS;
             }
         }
@@ -88,7 +90,9 @@ static void describe_cap(const struct hr_cap_keeper *keeper, const struct hr_cap
     }
     ret_status->is_known = true;
     ret_status->is_cover = rule->kind != HR_CAP_LEND;
-    sum = sum > 0 ? sum : 1;
+    if (sum <= 0) {
+        sum = 1;
+    }
     ret_status->base_share = (uint64_t)hr_mul_div((int64_t)whole, weights[regions->self], (int64_t)sum);
     ret_status->reserve = (uint64_t)hr_mul_div((int64_t)ret_status->base_share, rule->reserve_permille, 1000);
 }

@@ -35,7 +35,9 @@ static struct received receive_all(struct hr_net *net)
             uint32_t number;
             assert_int_equal(packet.bytes.bytes, sizeof(number));
             memcpy(&number, packet.bytes.at, sizeof(number));
-            received.first_at = received.first_at < 0 ? at : received.first_at;
+            if (received.first_at < 0) {
+                received.first_at = at;
+            }
             received.out_of_order += number < last;
             received.twice += received.seen[number];
             received.seen[number] = 1;

@@ -68,7 +68,9 @@ static void the_earliest_of_few_and_of_many_comes_first(void **state)
         uint32_t first = 0;
         for (uint32_t k = 1; k < count; k++) {
             bool is_before = all[k].at < all[first].at || (all[k].at == all[first].at && all[k].what < all[first].what);
-            first = is_before ? k : first;
+            if (is_before) {
+                first = k;
+            }
         }
         assert_int_equal(hr_queue_deadline(&queue), all[first].at);
         assert_true(hr_queue_take(&queue, &event));

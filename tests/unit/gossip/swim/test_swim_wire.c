@@ -135,8 +135,15 @@ static void nonsense_is_no_rumor(void **state)
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct hr_member member = member_of("eu", "n1", HR_MEMBER_ALIVE);
         uint8_t out[MESSAGE_BYTES_MAX];
-        member.id = i == 0 ? 0 : i == 5 ? member.id + 1 : member.id;
-        member.incarnation = i == 1 ? 5 : i == 2 ? HR_INCARNATION_MAX + 1 : member.incarnation;
+        if (i == 0) {
+            member.id = 0;
+        } else if (i == 1) {
+            member.incarnation = 5;
+        } else if (i == 2) {
+            member.incarnation = HR_INCARNATION_MAX + 1;
+        } else if (i == 5) {
+            member.id++;
+        }
         member.weight = i == 4 ? 0 : 1;
         member.last_worker = i == 10 ? HR_WORKERS_MAX : HR_WORKERS_MAX - 1;
         member.name[0] = i == 6 ? '\0' : 'n';

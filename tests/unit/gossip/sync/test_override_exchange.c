@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "gossip/message/protocol_level.h"
 #include "gossip/sync/table_exchange.h"
 #include "limiter/override/override_table.h"
@@ -95,7 +96,7 @@ static void run(hr_ns duration)
                     assert_int_equal(to->exchange.malformed, 0);
                 }
             }
-            largest_turn_bytes = sent_bytes - before > largest_turn_bytes ? sent_bytes - before : largest_turn_bytes;
+            largest_turn_bytes = hr_max(largest_turn_bytes, sent_bytes - before);
         }
     }
 }

@@ -18,6 +18,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "gossip/message/envelope.h"
 #include "gossip/transport/frame.h"
 #include "gossip/transport/gossip_nng.h"
@@ -268,7 +269,7 @@ static void let_open_files(rlim_t count)
         print_message("skipped: it needs more file descriptors than `ulimit -Hn` allows\n");
         skip();
     }
-    limit.rlim_cur = limit.rlim_cur < count ? count : limit.rlim_cur;
+    limit.rlim_cur = hr_max(limit.rlim_cur, count);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
 }
 
@@ -406,8 +407,10 @@ static unsigned descriptors_at_rest(void)
     unsigned least = entries("/proc/self/fd");
     for (unsigned looks = 0; looks < 1000; looks++) {
         unsigned now = entries("/proc/self/fd");
-        looks = now < least ? 0 : looks;
-        least = now < least ? now : least;
+        if (now < least) {
+            looks = 0;
+        }
+        least = hr_min(least, now);
     }
     return least;
 }
@@ -429,8 +432,12 @@ static void closing_leaves_no_descriptor_and_no_more_threads(void **state)
         while (round > 0 && entries("/proc/self/fd") > descriptors && now.tv_sec < until.tv_sec) {
             now = after_s(0);
         }
-        threads = round == 0 ? entries("/proc/self/task") : threads;
-        descriptors = round == 0 ? descriptors_at_rest() : descriptors;
+        if (round == 0) {
+            threads = entries("/proc/self/task");
+        }
+        if (round == 0) {
+            descriptors = descriptors_at_rest();
+        }
         assert_int_equal(entries("/proc/self/task"), threads);
         assert_in_range(entries("/proc/self/fd"), 1, descriptors); /* the first round's may not all be closed yet */
     }

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "base/rng.h"
 #include "base/units.h"
 #include "limiter/calendar/calendar.h"
@@ -146,7 +147,7 @@ static void check_days_around(const char *name, int64_t change_s)
     for (int64_t at_s = from_s; at_s < change_s + 2 * HR_S_PER_DAY; at_s++) {
         int64_t now_s = local(at_s);
         int64_t before_s = latest_s;
-        latest_s = now_s > latest_s ? now_s : latest_s;
+        latest_s = hr_max(latest_s, now_s);
         bool begins = hr_floor_div(latest_s, HR_S_PER_DAY) != hr_floor_div(before_s, HR_S_PER_DAY);
         if (at_s == from_s || (!begins && at_s % 61 != 0)) {
             continue;

@@ -24,7 +24,9 @@ static int64_t period_after_restore(const char *zone_name, bool is_of_level_0)
     struct hr_counter_snapshot snapshot = {0};
     hr_algorithm(HR_QUOTA)->save(&spent, &from, &context, &snapshot);
     assert_int_equal(snapshot.period_ns, before.digest); /* what level 0 compares */
-    snapshot.words[2] = is_of_level_0 ? 0 : snapshot.words[2];
+    if (is_of_level_0) {
+        snapshot.words[2] = 0;
+    }
     hr_algorithm(HR_QUOTA)->restore(&restored, &to, &(struct hr_restoring){.snapshot = &snapshot}, &context);
     return restored.quota.period;
 }

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "limiter/decide/throttle_key.h"
 #include "limiter/limiter_state.h"
 #include "limiter/memory/accounts.h"
@@ -270,7 +271,7 @@ static uint64_t longest_run(const struct hr_table *table)
     uint64_t longest = 0;
     for (uint64_t i = 0, run = 0; i < hr_table_cell_count(table); i++) {
         run = table->cells[i].version == 0 ? 0 : run + 1;
-        longest = run > longest ? run : longest;
+        longest = hr_max(longest, run);
     }
     return longest;
 }

@@ -121,7 +121,9 @@ static void old_incidents_are_added_up_once_in_bounded_room(void **state)
             assert_listed(HR_INCIDENTS_KEPT, 0, 100, 100 * (int64_t)old + 3);
             assert_int_equal(listed[HR_INCIDENTS_KEPT].count, old);
             assert_int_equal(listed[HR_INCIDENTS_KEPT].length_s, 3 * old);
-            entries = entries == 0 ? tables[0].table.count : entries;
+            if (entries == 0) {
+                entries = tables[0].table.count;
+            }
             assert_int_equal(tables[0].table.count, entries);
         }
     }

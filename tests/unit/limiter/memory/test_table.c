@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "base/rng.h"
 #include "limiter/memory/table.h"
 #include "tests/lib/limiter_fixture.h"
@@ -127,7 +128,7 @@ static uint64_t expect_order(const struct hr_table *table, struct hr_table_range
         uint64_t stripe = cell->id.hi & table->stripes, last_stripe = last_hi & table->stripes;
         assert_true(stripe > last_stripe || (stripe == last_stripe && cell->id.hi >= last_hi));
         last_hi = cell->id.hi;
-        longest = at - run_begin > longest ? at - run_begin : longest;
+        longest = hr_max(longest, at - run_begin);
         occupied++;
     }
     assert_int_equal(occupied, table->count);
@@ -414,7 +415,9 @@ static void a_table_that_doubles_keeps_every_cell_and_touches_little(void **stat
         }
         qsort(ids, fashion == 1 || fashion == 2 ? count : 0, sizeof(ids[0]), by_first_word);
         for (size_t i = 0; i < count; i++) {
-            ids[i].hi = fashion == 2 ? ~ids[i].hi : ids[i].hi;
+            if (fashion == 2) {
+                ids[i].hi = ~ids[i].hi;
+            }
             struct hr_cell *cell = hr_table_insert(&tables.table, ids[i], 1);
             assert_non_null(cell);
             hr_table_mark_dirty(&tables.table, cell);
@@ -472,7 +475,9 @@ static void erasing_many_leaves_the_others_in_order(void **state)
         open_tables(&tables, seed % 2 == 0 ? 8000 : 200000, whole);
         for (size_t i = 0; i < count; i++) {
             ids[i] = (struct hr_id128){hr_rng_next(&rng), hr_rng_next(&rng)};
-            ids[i].hi = i % 2 == 0 ? large.first | ids[i].hi >> 12 : ids[i].hi;
+            if (i % 2 == 0) {
+                ids[i].hi = large.first | ids[i].hi >> 12;
+            }
             expected += ids[i].hi >> 52 == 7;
             hr_table_mark_dirty(table, hr_table_insert(table, ids[i], 1));
         }

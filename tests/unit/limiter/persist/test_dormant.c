@@ -168,7 +168,9 @@ static void each_identity_keeps_its_own_count(void **state)
         log->count = 0;
         for (int step = 0; step < 30; step++) {
             uint64_t action = hr_rng_below(&rng, 5);
-            current = action < 3 ? hr_rng_below(&rng, none + 1) : current;
+            if (action < 3) {
+                current = hr_rng_below(&rng, none + 1);
+            }
             const struct fixture_limit *limit = current == none ? NULL : &limits[current];
             if (action == 0) {
                 fixture_load(&node, limit, limit != NULL);

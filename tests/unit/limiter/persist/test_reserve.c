@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "base/rng.h"
 #include "limiter/persist/reserve.h"
 
@@ -156,7 +157,7 @@ static void spend_evenly(uint64_t per_ms, hr_ns commit_ns, uint64_t *ret_ahead_m
             stored_at = now + commit_ns;
         }
         uint64_t ahead = reserve->left + reserve->asked;
-        *ret_ahead_max = ahead > *ret_ahead_max ? ahead : *ret_ahead_max;
+        *ret_ahead_max = hr_max(*ret_ahead_max, ahead);
     }
 }
 
@@ -230,7 +231,9 @@ static void no_schedule_spends_beyond_the_stored_record(void **state)
             }
             if (in_flight && hr_rng_chance(&rng, 1, 3)) {
                 bool is_stored = hr_rng_chance(&rng, 3, 4);
-                bound = is_stored ? coming : bound;
+                if (is_stored) {
+                    bound = coming;
+                }
                 hr_reserve_finish_raises(&rig.pool, is_stored, now);
                 in_flight = false;
             } else if (!in_flight && hr_reserve_next_wanted(&rig.pool) != 0) {
@@ -262,7 +265,7 @@ static void no_schedule_keeps_more_than_a_chunk_ahead(void **state)
         for (int step = 0; step < 500; step++) {
             uint64_t cost = 1 + hr_rng_below(&rng, 1 + capacity / 50);
             now += (hr_ns)(hr_rng_next(&rng) >> hr_rng_below(&rng, 30)) % (HR_NS_PER_S / 4);
-            largest = cost > largest ? cost : largest;
+            largest = hr_max(largest, cost);
             if (hr_reserve_covers(&rig.pool, rig.index, cost)) {
                 hr_reserve_take(&rig.pool, rig.index, cost, now);
             }
@@ -270,7 +273,7 @@ static void no_schedule_keeps_more_than_a_chunk_ahead(void **state)
             if (hr_reserve_next_wanted(&rig.pool) != 0) {
                 uint64_t ahead = hr_reserve_raise(&rig.pool, rig.index, capacity, now) - waiting;
                 uint64_t most = capacity / HR_RESERVE_CHUNKS_PER_CAPACITY + 1;
-                most = most < largest ? largest : most;
+                most = hr_max(most, largest);
                 if (ahead > most) {
                     fail_msg("seed %lu step %d: %lu ahead of at most %lu", (unsigned long)seed, step,
                              (unsigned long)ahead, (unsigned long)most);

@@ -146,8 +146,12 @@ static void no_snapshot_breaks_a_limiter(void **state)
             *fields[hr_rng_below(&rng, COUNT(fields))] =
                 hr_rng_chance(&rng, 1, 4) ? hr_rng_next(&rng) : numbers[hr_rng_below(&rng, COUNT(numbers))];
         }
-        snapshot.saved_at = hr_rng_chance(&rng, 1, 2) ? snapshot.saved_at : (hr_ns)hr_rng_next(&rng);
-        snapshot.algorithm = hr_rng_chance(&rng, 1, 8) ? (uint8_t)hr_rng_next(&rng) : snapshot.algorithm;
+        if (!hr_rng_chance(&rng, 1, 2)) {
+            snapshot.saved_at = (hr_ns)hr_rng_next(&rng);
+        }
+        if (hr_rng_chance(&rng, 1, 8)) {
+            snapshot.algorithm = (uint8_t)hr_rng_next(&rng);
+        }
         snapshot.entry_count = (uint32_t)hr_rng_below(&rng, HR_SNAPSHOT_ENTRIES_MAX + 2);
         for (uint32_t i = 0; i < snapshot.entry_count && i < HR_SNAPSHOT_ENTRIES_MAX; i++) {
             snapshot.entries[i] =

@@ -1,5 +1,6 @@
 /* Cores of one region on a virtual network, with all their protocols: sealed packets are all that passes between them.
  * Nothing here sleeps; schedules follow from a seed. */
+#include "base/minmax.h"
 #include "limiter/override/override_table.h"
 #include "node/core/core_state.h"
 #include "region/fallback/journal.h"
@@ -126,7 +127,7 @@ static void settle(struct cluster *cluster)
         for (uint32_t n = 0; n < cluster->count; n++) {
             if (cluster->cores[n] != NULL) {
                 uint32_t own = hr_ownership_counts(hr_core_ownership(cluster->cores[n]), cluster->now.steady).held;
-                most = own > most ? own : most;
+                most = hr_max(most, own);
             }
         }
         if (held == HR_PARTITIONS && (live == 1 || most < HR_PARTITIONS * 3 / 4)) {
@@ -420,7 +421,9 @@ static void a_dead_owner_is_answered_for_until_its_counters_have_another(void **
         uint64_t sent = hr_router_counts(hr_core_router(cluster->cores[i])).sent;
         (void)check_user(cluster, i);
         cluster_run(cluster, MS(20));
-        dead = hr_router_counts(hr_core_router(cluster->cores[i])).sent == sent ? i : dead;
+        if (hr_router_counts(hr_core_router(cluster->cores[i])).sent == sent) {
+            dead = i;
+        }
     }
     cluster_crash(cluster, dead);
     uint32_t during = check_user(cluster, (dead + 1) % 3);
@@ -777,7 +780,9 @@ static void what_is_left_to_be_saved_is_saved_at_a_stop_though_no_standby_answer
     assert_null(hr_core_next_batch(core, cluster->now, true, &ticket)); /* its standby may answer yet */
     hr_core_drain(core, cluster->now);
     while ((batch = hr_core_next_batch(core, cluster->now, true, &ticket)) != NULL) {
-        after = used_by(batch) > 0 ? used_by(batch) : after;
+        if (used_by(batch) > 0) {
+            after = used_by(batch);
+        }
         hr_core_persisted(core, ticket, HR_OK, cluster->now);
     }
     assert_int_equal(after, before + 1);
@@ -905,7 +910,7 @@ static int64_t latest_reset_ms(struct cluster *cluster, uint32_t node_count)
         cluster_run(cluster, MS(5));
         const struct request *request = &cluster->requests[number];
         assert_true(request->answers > 0 && request->allowed && !request->degraded);
-        latest_ms = request->reset_after_ms > latest_ms ? request->reset_after_ms : latest_ms;
+        latest_ms = hr_max(latest_ms, request->reset_after_ms);
     }
     return latest_ms;
 }

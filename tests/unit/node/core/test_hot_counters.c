@@ -1,4 +1,5 @@
 /* Hot counters in a region of three cores. Requests are concurrent where several are sent before any message moves. */
+#include "base/minmax.h"
 #include "limiter/adjust/reading.h"
 #include "node/core/core_state.h"
 #include "tests/unit/node/core/route_cluster.h"
@@ -552,7 +553,7 @@ static uint64_t used_by_all(void)
     for (uint32_t i = 0; i < NODES; i++) {
         struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(cluster.cores[i]));
         assert_int_equal(hr_limiter_read(limiter, &request, cluster.now, &reading), HR_OK);
-        most = reading.rows[0].used > most ? reading.rows[0].used : most;
+        most = hr_max(most, reading.rows[0].used);
     }
     return most;
 }
@@ -629,7 +630,9 @@ static struct hr_row usage_of(uint32_t org)
             assert_in_range(ms, 0, 270);
             pass(MS);
         }
-        most = reading.rows[0].used + reading.rows[0].previous > most.used + most.previous ? reading.rows[0] : most;
+        if (reading.rows[0].used + reading.rows[0].previous > most.used + most.previous) {
+            most = reading.rows[0];
+        }
     }
     return most;
 }

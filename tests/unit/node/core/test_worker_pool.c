@@ -319,7 +319,9 @@ static void what_is_above_a_limit_is_denied_while_others_hold_its_counters(void 
             uint32_t number = 0;
             for (uint32_t k = 0; k < 100; k++) { /* somebody always holds them */
                 (void)check(pool, (uint32_t)hr_rng_below(&pool->rng, pool->count), "u", "p", NULL);
-                number = k == 50 ? ask(pool, i % pool->count, HR_METHOD_CHECK, &params) : number;
+                if (k == 50) {
+                    number = ask(pool, i % pool->count, HR_METHOD_CHECK, &params);
+                }
                 run(pool, MS(1) / 20);
             }
             if (pool->requests[number].answers != 1 || pool->requests[number].allowed) {
@@ -353,7 +355,9 @@ static void what_does_not_fit_even_without_the_holds_of_others_does_not_wait_for
             params.cost = 3;
             for (uint32_t k = 0; k < 150; k++) {
                 (void)check(pool, (uint32_t)hr_rng_below(&pool->rng, pool->count), "u", text_of("p", k % 8), NULL);
-                number = k == 50 ? ask(pool, i % pool->count, HR_METHOD_CHECK, &params) : number;
+                if (k == 50) {
+                    number = ask(pool, i % pool->count, HR_METHOD_CHECK, &params);
+                }
                 run(pool, MS(1) / 20);
             }
             if (pool->requests[number].answers != 1 || pool->requests[number].allowed) {

@@ -1,4 +1,5 @@
 /* Rules, costs, overrides and the other terms of a limit, from a limits file to decisions. */
+#include "base/minmax.h"
 #include "limiter/decide/throttle_key.h"
 #include "limiter/fallback/fallback.h"
 #include "tests/lib/policy_fixture.h"
@@ -393,8 +394,8 @@ static void jitter_only_adds_and_repeats(void **state)
         for (int i = 0; i < 100; i++) {
             assert_false(take(&node, "x=1", 1));
             waits[run][i] = decision.retry_after_ms;
-            least = waits[run][i] < least ? waits[run][i] : least;
-            most = waits[run][i] > most ? waits[run][i] : most;
+            least = hr_min(least, waits[run][i]);
+            most = hr_max(most, waits[run][i]);
         }
         close_node(&node);
     }

@@ -96,7 +96,9 @@ static void model_evict(struct model *model)
     size_t oldest = 0;
     for (size_t i = 1; i < IDS; i++) {
         bool is_older = model->ids[oldest].state != HR_REPLY_KNOWN || model->ids[i].order < model->ids[oldest].order;
-        oldest = model->ids[i].state == HR_REPLY_KNOWN && is_older ? i : oldest;
+        if (model->ids[i].state == HR_REPLY_KNOWN && is_older) {
+            oldest = i;
+        }
     }
     model->ids[oldest].state = HR_REPLY_NEW;
     model->evicted++;

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "node/shard/reply_log.h"
 #include "storage/format/reply_segment.h"
 
@@ -197,7 +198,7 @@ static void what_is_over_is_deleted(void **state)
         hr_replies_end_save(&kept.replies, true);
         assert_int_equal(batch.put_count, 1);
         stored += 2 * batch.put_count - batch.count;
-        most = stored > most ? stored : most;
+        most = hr_max(most, stored);
         assert_true(kept.log.count < HR_REPLY_ERAS_MAX);
     }
     print_message("%u segments at most\n", most);

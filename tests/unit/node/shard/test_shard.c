@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "base/rng.h"
 #include "limiter/limiter_state.h"
 #include "node/shard/counter_log.h"
@@ -585,7 +586,9 @@ static void a_steady_stream_waits_only_while_it_warms_up(void **state)
         }
         while (next_answer(rig, &msgid)) {
         }
-        early = ms == 500 ? hr_shard_counts(rig->shard).waited : early;
+        if (ms == 500) {
+            early = hr_shard_counts(rig->shard).waited;
+        }
     }
     assert_true(early > 0);
     assert_true(early < 200);
@@ -1200,7 +1203,9 @@ static enum hr_served serve_behind(struct rig *rig, struct hr_call call, bool is
 {
     struct hr_packer *out = &rig->out;
     struct hr_packer answer = {.at = out->at + out->wanted, .room = out->room - out->wanted};
-    call.prepared = is_prepared ? call.prepared : 0;
+    if (!is_prepared) {
+        call.prepared = 0;
+    }
     enum hr_served served = hr_shard_serve(rig->shard, &call, NULL, rig->now, &answer);
     out->wanted += answer.wanted;
     return served;
@@ -1446,7 +1451,7 @@ static void a_crash_loses_one_chunk_at_most(void **state)
             uint64_t largest = 1, before = remaining(rig, 0);
             for (int k = 0; k < 40; k++) {
                 uint64_t left = remaining(rig, 0), cost = 1 + hr_rng_below(&rng, 1 + left / 64);
-                largest = cost > largest ? cost : largest;
+                largest = hr_max(largest, cost);
                 before = take(rig, (struct ask){.cost = cost}) ? remaining(rig, 0) : left;
                 (void)commit(rig, false);
                 (void)settle(rig);
@@ -1514,7 +1519,7 @@ static void spend_or_refund(struct rig *rig, struct ledger *ledger, uint32_t use
         return;
     }
     ledger->spent[user] += take(rig, ask) ? ask.cost : 0;
-    ledger->most[user] = ledger->spent[user] > ledger->most[user] ? ledger->spent[user] : ledger->most[user];
+    ledger->most[user] = hr_max(ledger->most[user], ledger->spent[user]);
 }
 
 /* Half of them change often, a quarter seldom, and a quarter never again. */
@@ -1829,7 +1834,7 @@ static void a_large_batch_is_built_in_slices(void **state)
         if (is_whole) {
             pass(rig, MS(50));
             assert_true(settle(rig));
-            largest = batch_records > largest ? batch_records : largest;
+            largest = hr_max(largest, batch_records);
             batch_records = 0;
         }
     }

@@ -329,7 +329,9 @@ static void a_call_that_was_passed_on_is_charged_and_marked(void **state)
         assert_int_equal(asker->outgoing_count, 1);
         struct hr_journal_item item = asker->outgoing[--asker->outgoing_count].item;
         hr_doubt_receive(relay, 1, &item, fixture.now);
-        item.verb = is_old ? HR_JOURNAL_PASSED_ON : item.verb;
+        if (is_old) {
+            item.verb = HR_JOURNAL_PASSED_ON;
+        }
         hr_doubt_receive(asker, DEAF, &item, fixture.now);
         owner = HR_PLACE_HERE;
         run(asker, &fixture);

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "limiter/memory/estimates.h"
 #include "region/ownership/ownership_state.h"
 #include "tests/lib/region_sim.h"
@@ -208,9 +209,11 @@ static void note_pauses(struct sim *sim, struct pauses *pauses)
             pauses->since[user] = 0;
             continue;
         }
-        pauses->since[user] = pauses->since[user] == 0 ? sim->now - SIM_STEP_NS : pauses->since[user];
+        if (pauses->since[user] == 0) {
+            pauses->since[user] = sim->now - SIM_STEP_NS;
+        }
         hr_ns pause = sim->now - pauses->since[user];
-        pauses->longest = pause > pauses->longest ? pause : pauses->longest;
+        pauses->longest = hr_max(pauses->longest, pause);
     }
 }
 

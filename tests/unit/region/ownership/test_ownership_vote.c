@@ -185,7 +185,9 @@ static void a_plan_makes_sound_maps_and_comes_to_rest(void **state)
                 if (hr_partition_map_find(&map, plan.nodes[i].candidate.id) != HR_NODE_NONE) {
                     plan.nodes[k++] = plan.nodes[i];
                 }
-                plan.count = i + 1 == plan.count ? k : plan.count;
+                if (i + 1 == plan.count) {
+                    plan.count = k;
+                }
             }
         }
         for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
@@ -224,8 +226,9 @@ static void take_standbys_from(uint8_t node)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         struct hr_assignment *assignment = &map.assignments[p];
-        assignment->standby =
-            assignment->standby == node ? (uint8_t)(3 - node - assignment->owner) : assignment->standby;
+        if (assignment->standby == node) {
+            assignment->standby = (uint8_t)(3 - node - assignment->owner);
+        }
     }
     map.version++;
 }

@@ -25,7 +25,9 @@ static void add(struct hr_route *route, enum where where)
     }
     route->here_count += where == HERE;
     route->is_moving |= where == MOVING;
-    route->owner = route->owner != 0 ? route->owner : owner;
+    if (route->owner == 0) {
+        route->owner = owner;
+    }
 }
 
 /* Takes the next digit of a number whose digits have different bases. */

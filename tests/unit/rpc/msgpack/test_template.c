@@ -225,7 +225,9 @@ static uint32_t run(uint64_t seed)
     for (int i = 0; i < ROUNDS; i++) {
         char bytes[2 * FRAME_BYTES_MAX];
         struct hr_packer packer = {.at = bytes, .room = sizeof(bytes) - 1};
-        program = hr_rng_chance(&rng, 1, 100) ? random_program(&rng) : program;
+        if (hr_rng_chance(&rng, 1, 100)) {
+            program = random_program(&rng);
+        }
         hr_pack_request_head(&packer, hr_rng_below(&rng, 300),
                              hr_rng_chance(&rng, 1, 50) ? HR_SPAN("refund") : HR_SPAN("check"));
         pack_map(&rng, &program, &packer);

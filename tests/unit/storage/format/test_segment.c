@@ -247,7 +247,9 @@ static void each_truncated_prefix_gives_what_is_whole_and_no_more(void **state)
         put(&snapshot, i == 1);
         ends[i] = rig.writer.used;
         snapshot.limit.hi += i == 1; /* the third has a rule of its own */
-        snapshot.entry_count = i == 2 ? 0 : snapshot.entry_count;
+        if (i == 2) {
+            snapshot.entry_count = 0;
+        }
     }
     for (size_t bytes = 0; bytes <= rig.writer.used; bytes++) {
         uint32_t count = 0, whole = 0;

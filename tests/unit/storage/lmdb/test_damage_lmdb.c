@@ -48,7 +48,9 @@ static void ignore_results(void *user, const struct hr_store_result *results, si
 {
     enum hr_err *worst = user;
     for (size_t i = 0; i < count && worst != NULL; i++) {
-        *worst = results[i].err != HR_OK ? results[i].err : *worst;
+        if (results[i].err != HR_OK) {
+            *worst = results[i].err;
+        }
     }
 }
 
@@ -210,11 +212,17 @@ static void write_all_over(struct rig *rig)
         struct hr_store_key key = hr_store_key_of_id(HR_RECORD_COUNTER, (struct hr_id128){hr_rng_next(&rng), i});
         err = hr_batch_put(&batch, &key, (struct hr_span){payload, sizeof(payload)});
     }
-    err = err != HR_OK ? err : hr_store_commit(store, 1, &batch);
+    if (err == HR_OK) {
+        err = hr_store_commit(store, 1, &batch);
+    }
     hr_store_drain(store);
     hr_batch_clear(&batch);
-    err = err != HR_OK ? err : hr_store_load(store, HR_RECORD_COUNTER, delete_loaded, &batch, &loaded);
-    err = err != HR_OK ? err : hr_store_commit(store, 2, &batch);
+    if (err == HR_OK) {
+        err = hr_store_load(store, HR_RECORD_COUNTER, delete_loaded, &batch, &loaded);
+    }
+    if (err == HR_OK) {
+        err = hr_store_commit(store, 2, &batch);
+    }
     (void)err; /* whatever it answers */
     hr_store_close(store);
 }

@@ -42,7 +42,9 @@ static void run_ms(int ms)
             struct hr_loose_head *head = &nodes[member].head;
             head->number++;
             head->sent_at = now - MS(40) - nodes[member].behind_ns;
-            head->echo = nodes[member].is_deaf ? head->echo : now - MS(80);
+            if (!nodes[member].is_deaf) {
+                head->echo = now - MS(80);
+            }
             head->side = peers.side_hash + nodes[member].disagrees;
             head->map = nodes[member].map;
             if (!nodes[member].is_mute) {

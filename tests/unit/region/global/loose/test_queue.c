@@ -21,8 +21,12 @@ struct model {
 static void add(struct model *model, uint32_t index, hr_ns now)
 {
     model->queue.bits = model->bits;
-    model->queue.since = model->queue.count == 0 ? now : model->queue.since;
-    model->added_at[index] = model->added_at[index] == 0 ? now : model->added_at[index];
+    if (model->queue.count == 0) {
+        model->queue.since = now;
+    }
+    if (model->added_at[index] == 0) {
+        model->added_at[index] = now;
+    }
     hr_usage_queue_add(&model->queue, index);
 }
 
@@ -31,7 +35,9 @@ static hr_ns true_age(const struct model *model, hr_ns now)
     hr_ns age = 0;
     uint32_t count = 0;
     for (uint32_t i = 0; i < RECORDS; i++) {
-        age = model->added_at[i] == 0 ? age : hr_max(age, now - model->added_at[i]);
+        if (model->added_at[i] != 0) {
+            age = hr_max(age, now - model->added_at[i]);
+        }
         count += model->added_at[i] != 0;
     }
     assert_int_equal(count, model->queue.count);

@@ -129,7 +129,9 @@ static inline void send_to(struct hr_usage_export *export, uint32_t from, uint32
             sent->report.snapshot = &sent->snapshot;
         }
         bool is_booked = !is_lost() && deliver(sent);
-        world.heard_at[to][from] = is_booked ? now : world.heard_at[to][from];
+        if (is_booked) {
+            world.heard_at[to][from] = now;
+        }
         outcome = is_booked && !is_lost() ? HR_USAGE_ACCEPTED : HR_USAGE_FAILED;
     }
     hr_usage_note_outcome(pool(from), hr_usage_receipt_of(export, to, 0), outcome);

@@ -542,7 +542,9 @@ static void nothing_is_spent_or_given_before_the_log_knows(void **state)
         for (uint32_t k = 0; k < 2; k++) {
             while (hr_caps_next_write(pair.regions[k].caps, &write)) {
                 hr_caps_written(pair.regions[k].caps, &write, true, pair.now);
-                kept = k == 0 ? write : kept;
+                if (k == 0) {
+                    kept = write;
+                }
             }
         }
         (void)use_quota(&pair, 1, 5);

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "region/global/strict/caps.h"
 
 #define COUNTERS 8000U
@@ -108,7 +109,7 @@ static uint32_t pass(struct region *region, hr_ns time, uint32_t *ret_most)
         region->looks = 0;
         hr_caps_tick(region->caps, region->now, &region->outbox);
         all += region->looks;
-        *ret_most = region->looks > *ret_most ? region->looks : *ret_most;
+        *ret_most = hr_max(*ret_most, region->looks);
     }
     return all;
 }

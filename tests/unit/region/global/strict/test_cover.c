@@ -271,7 +271,9 @@ static bool admits(struct trio *trio, uint64_t cost)
     const bool fits = hr_escrow_remaining(escrow) >= cost;
     escrow->asked += cost;
     escrow->used += fits ? cost : 0;
-    escrow->denied = fits ? escrow->denied : cost;
+    if (!fits) {
+        escrow->denied = cost;
+    }
     escrow->wants_notice |= !fits || hr_escrow_remaining(escrow) < escrow->low;
     return fits;
 }
