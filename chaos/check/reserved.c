@@ -14,39 +14,40 @@ struct account {
     bool was_reset;
 };
 
-struct hr_reserved {
+struct hr_reserved_checker {
     struct hr_reserved_config config;
     bool is_excused[HR_SIM_REGIONS_MAX];
     struct account accounts[]; /* of each region and counter */
 };
 
-struct hr_reserved *hr_reserved_new(const struct hr_reserved_config *config)
+struct hr_reserved_checker *hr_reserved_new(const struct hr_reserved_config *config)
 {
     size_t count = (size_t)config->regions * config->space->counter_count;
-    struct hr_reserved *reserved = calloc(1, sizeof(*reserved) + count * sizeof(struct account));
+    struct hr_reserved_checker *reserved = calloc(1, sizeof(*reserved) + count * sizeof(struct account));
     if (reserved != NULL) {
         reserved->config = *config;
     }
     return reserved;
 }
 
-void hr_reserved_free(struct hr_reserved *reserved)
+void hr_reserved_free(struct hr_reserved_checker *reserved)
 {
     free(reserved);
 }
 
-void hr_reserved_excuse(struct hr_reserved *reserved, uint32_t region)
+void hr_reserved_excuse(struct hr_reserved_checker *reserved, uint32_t region)
 {
     reserved->is_excused[region] = true;
 }
 
-static const struct hr_limit *limit_of(const struct hr_reserved *reserved, const struct hr_sim_touch *touch)
+static const struct hr_limit *limit_of(const struct hr_reserved_checker *reserved, const struct hr_sim_touch *touch)
 {
     return &reserved->config.space->limits->limits[touch->limit];
 }
 
 /* NULL: the invariant is not about this counter. */
-static struct account *account_of(struct hr_reserved *reserved, uint32_t region, const struct hr_sim_touch *touch)
+static struct account *account_of(struct hr_reserved_checker *reserved, uint32_t region,
+                                  const struct hr_sim_touch *touch)
 {
     const struct hr_limit *limit = limit_of(reserved, touch);
     bool is_covered = limit->rule.algorithm == HR_QUOTA && limit->durability == HR_RESERVED &&
@@ -62,7 +63,7 @@ static uint64_t spent_of(const struct account *account)
 }
 
 /* The counter's account for the period of the call. NULL: it is not covered, or has been counted as skipped. */
-static struct account *open_account(struct hr_reserved *reserved, const struct hr_bounds_query *query,
+static struct account *open_account(struct hr_reserved_checker *reserved, const struct hr_bounds_query *query,
                                     const struct hr_sim_touch *touch, hr_ns clock_error)
 {
     struct account *account = account_of(reserved, query->region, touch);
@@ -83,7 +84,7 @@ static struct account *open_account(struct hr_reserved *reserved, const struct h
     return account;
 }
 
-void hr_reserved_admit(struct hr_reserved *reserved, const struct hr_bounds_query *query, hr_ns clock_error)
+void hr_reserved_admit(struct hr_reserved_checker *reserved, const struct hr_bounds_query *query, hr_ns clock_error)
 {
     for (uint32_t i = 0; i < query->shape->touch_count && !query->was_admitted; i++) {
         const struct hr_sim_touch *touch = &query->shape->touches[i];
@@ -100,7 +101,7 @@ void hr_reserved_admit(struct hr_reserved *reserved, const struct hr_bounds_quer
     }
 }
 
-void hr_reserved_judge_usage(struct hr_reserved *reserved, const struct hr_bounds_query *query,
+void hr_reserved_judge_usage(struct hr_reserved_checker *reserved, const struct hr_bounds_query *query,
                              const struct hr_sim_touch *touch, uint64_t used, hr_ns clock_error)
 {
     const struct account *account = open_account(reserved, query, touch, clock_error);
@@ -114,7 +115,7 @@ void hr_reserved_judge_usage(struct hr_reserved *reserved, const struct hr_bound
                     (int)name.bytes, name.at, touch->counter, hr_sim_region_name(query->region), used, spent);
 }
 
-void hr_reserved_adjust(struct hr_reserved *reserved, const struct hr_bounds_query *query)
+void hr_reserved_adjust(struct hr_reserved_checker *reserved, const struct hr_bounds_query *query)
 {
     for (uint32_t i = 0; i < query->shape->touch_count; i++) {
         struct account *account = account_of(reserved, query->region, &query->shape->touches[i]);

@@ -18,23 +18,23 @@ struct hr_reserved_config {
     hr_ns epoch; /* the Unix time at which the run began */
 };
 
-struct hr_reserved;
+struct hr_reserved_checker;
 
 /* NULL: no memory. */
-struct hr_reserved *hr_reserved_new(const struct hr_reserved_config *config);
-void hr_reserved_free(struct hr_reserved *reserved);
+struct hr_reserved_checker *hr_reserved_new(const struct hr_reserved_config *config);
+void hr_reserved_free(struct hr_reserved_checker *reserved);
 
 /* A check was admitted. In this and the next function, the region's time is right to within clock_error. */
-void hr_reserved_admit(struct hr_reserved *reserved, const struct hr_bounds_query *query, hr_ns clock_error);
+void hr_reserved_admit(struct hr_reserved_checker *reserved, const struct hr_bounds_query *query, hr_ns clock_error);
 
 /* The answer to `usage`, for one counter, when no call is under way. */
-void hr_reserved_judge_usage(struct hr_reserved *reserved, const struct hr_bounds_query *query,
+void hr_reserved_judge_usage(struct hr_reserved_checker *reserved, const struct hr_bounds_query *query,
                              const struct hr_sim_touch *touch, uint64_t used, hr_ns clock_error);
 
 /* An adjustment is sent. */
-void hr_reserved_adjust(struct hr_reserved *reserved, const struct hr_bounds_query *query);
+void hr_reserved_adjust(struct hr_reserved_checker *reserved, const struct hr_bounds_query *query);
 
 /* Something has happened that the guarantee excludes, so the region is skipped from now on. */
-void hr_reserved_excuse(struct hr_reserved *reserved, uint32_t region);
+void hr_reserved_excuse(struct hr_reserved_checker *reserved, uint32_t region);
 
 #endif

@@ -42,7 +42,7 @@ static void print_scenarios(void)
 static void print_strikes(void)
 {
     (void)puts("\nfaults (a schedule's line: FROM FOR KIND PLACE [PLACE] [AMOUNT]):");
-    for (enum hr_strike strike = 0; strike < HR_STRIKE_COUNT; strike++) {
+    for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         const struct hr_strike_form *form = &hr_strike_forms[strike];
         char number[16] = "";
         if (strike == HR_FAULT_KINDS) {
@@ -98,7 +98,7 @@ static void print_scenarios_json(void)
 
 static void print_strikes_json(void)
 {
-    for (enum hr_strike strike = 0; strike < HR_STRIKE_COUNT; strike++) {
+    for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         const struct hr_strike_form *form = &hr_strike_forms[strike];
         print_named(strike == 0, form->name, form->text);
         (void)printf(",\"places\":%u", form->places);

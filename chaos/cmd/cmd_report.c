@@ -75,7 +75,7 @@ static void print_strikes(const struct hr_results *results)
 {
     bool is_first = true;
     (void)fputs("faults: ", stdout);
-    for (enum hr_strike strike = 0; strike < HR_STRIKE_COUNT; strike++) {
+    for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         if (results->strikes[strike] > 0) {
             (void)printf("%s%s %" PRIu64, is_first ? "" : ", ", hr_strike_forms[strike].name, results->strikes[strike]);
             is_first = false;
@@ -165,7 +165,7 @@ static void print_sims_json(const struct hr_results *results)
                  ",\"crashes\":%" PRIu64 ",\"faults\":{",
                  results->sims, results->sims_failed, results->seconds, results->asked, results->admitted,
                  results->denied, results->refused, results->lost, results->crashes);
-    for (enum hr_strike strike = 0; strike < HR_STRIKE_COUNT; strike++) {
+    for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         (void)printf("%s\"%s\":%" PRIu64, strike > 0 ? "," : "", hr_strike_forms[strike].name,
                      results->strikes[strike]);
     }

@@ -60,7 +60,7 @@ static bool read_scenario(struct hr_run *run, const char *name, const struct hr_
         return false;
     }
     if (options->limits_path != NULL || options->requests_path != NULL) {
-        run->scenario.ledger = HR_JOURNAL_NONE; /* it counts only the scenario's own requests */
+        run->scenario.ledger = HR_SCENARIO_LEDGER_NONE; /* it counts only the scenario's own requests */
     }
     if (options->lasts_ns > 0) {
         hr_scenario_scale(&run->scenario, (hr_ns)options->lasts_ns);

@@ -129,7 +129,7 @@ static bool parse_faults(const char *text, void *to)
     }
     while (*text != '\0') {
         size_t bytes = strcspn(text, ",");
-        enum hr_strike strike;
+        enum hr_sim_fault_kind strike;
         if (!hr_strike_find((struct hr_span){text, bytes}, &strike)) {
             return false;
         }
@@ -370,7 +370,7 @@ static bool add_to_sum(struct run *run, const struct hr_sim_told *told)
     run->failed += has_failed;
     run->passed += !has_failed;
     run->simulated_ns += told->options->lasts_ns;
-    for (enum hr_strike strike = 0; strike < HR_STRIKE_COUNT; strike++) {
+    for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         run->strikes[strike] += told->outcome->strikes[strike];
     }
     hr_bill_tally_add(&run->usage, &told->outcome->usage);
@@ -470,7 +470,7 @@ static void print_sum(const struct run *run)
     hr_sim_print_usage(&run->usage, stdout);
     (void)printf("%" PRIu64 " seeds passed, %" PRIu64 " failed; faults never injected:", run->passed, run->failed);
     bool struck_all = true;
-    for (enum hr_strike strike = 0; strike < HR_STRIKE_COUNT; strike++) {
+    for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         if (run->strikes[strike] == 0 && (strike < HR_FAULT_KINDS || run->wishes.has_operator)) {
             (void)printf(" %s", hr_strike_forms[strike].name);
             struck_all = false;

@@ -142,9 +142,9 @@ static int set_links(const struct hr_run *run, const struct hr_fault_plan *fault
     char path[PATH_BYTES];
     bool is_set;
     (void)snprintf(path, sizeof(path), "%s/links", run->local.folder);
-    if (fault->deed == HR_DEED_DELAY) {
+    if (fault->deed == HR_LIVE_FAULT_DELAY) {
         is_set = hr_local_links_tune(path, "delay", is_over ? run->scenario.delay : fault->subject, &problem);
-    } else if (fault->deed == HR_DEED_LOSS) {
+    } else if (fault->deed == HR_LIVE_FAULT_LOSS) {
         is_set = hr_local_links_tune(path, "loss", is_over ? "0%" : fault->subject, &problem);
     } else {
         is_set = hr_local_links_set(path, fault->subject, hr_run_cut_of(fault, is_over), &problem);
@@ -204,29 +204,29 @@ static int strike_node(struct hr_run *run, const struct hr_strike_plan *plan, ui
 {
     const struct hr_fault_plan *fault = &run->scenario.faults[plan->fault];
     bool is_over = plan->is_over;
-    if (fault->deed == HR_DEED_PAUSE || fault->deed == HR_DEED_ABORT) {
+    if (fault->deed == HR_LIVE_FAULT_PAUSE || fault->deed == HR_LIVE_FAULT_ABORT) {
         run->is_paused[node] = !is_over;
     }
     switch ((int)fault->deed) {
-    case HR_DEED_KILL:
-    case HR_DEED_STOP:
+    case HR_LIVE_FAULT_KILL:
+    case HR_LIVE_FAULT_STOP:
         if (is_over) {
             hr_local_await_end(&run->local, node);
             return hr_local_start_node(&run->local, node);
         }
-        hr_local_end_node(&run->local, node, fault->deed == HR_DEED_KILL ? SIGKILL : SIGTERM);
+        hr_local_end_node(&run->local, node, fault->deed == HR_LIVE_FAULT_KILL ? SIGKILL : SIGTERM);
         return HR_EXIT_DONE;
-    case HR_DEED_ABORT:
-    case HR_DEED_MOVE:
-    case HR_DEED_STALE_DNS:
-    case HR_DEED_SILENT_DNS:
+    case HR_LIVE_FAULT_ABORT:
+    case HR_LIVE_FAULT_MOVE:
+    case HR_LIVE_FAULT_STALE_DNS:
+    case HR_LIVE_FAULT_SILENT_DNS:
         return hr_run_gossip_strike(run, fault->deed, node, is_over);
-    case HR_DEED_PAUSE:
+    case HR_LIVE_FAULT_PAUSE:
         hr_local_signal_node(&run->local, node, is_over ? SIGCONT : SIGSTOP);
         return HR_EXIT_DONE;
-    case HR_DEED_FILL:
+    case HR_LIVE_FAULT_FILL:
         return is_over ? hr_run_disk_free(run, node) : hr_run_disk_fill(run, node);
-    case HR_DEED_SLOW:
+    case HR_LIVE_FAULT_SLOW:
         run->syncs.delays[node] = is_over ? 0 : fault->sync_delay;
         return HR_EXIT_DONE;
     default:
@@ -243,7 +243,7 @@ static int strike(struct hr_run *run, const struct hr_strike_plan *plan)
     if (!hr_deed_is_of_node(fault->deed)) {
         *node = run->local.plan.node_count;
         hr_run_print_strike(run, plan);
-        return fault->deed == HR_DEED_STARVE ? set_starve(run, plan) : set_net(run, fault, plan->is_over);
+        return fault->deed == HR_LIVE_FAULT_STARVE ? set_starve(run, plan) : set_net(run, fault, plan->is_over);
     }
     bool is_step = plan->drifted_ms != 0;
     if (!plan->is_over && !is_step) {
@@ -370,7 +370,7 @@ static int wait_until_healed(struct hr_run *run)
 /* A fault may have lasted to the very end. */
 static int wait_for_ledgers(struct hr_run *run)
 {
-    bool has_ledger = run->scenario.ledger != HR_JOURNAL_NONE;
+    bool has_ledger = run->scenario.ledger != HR_SCENARIO_LEDGER_NONE;
     for (hr_ns waited = 0; has_ledger && !read_ledgers(run) && waited < WELL_NS_MAX; waited += LOOK_NS) {
         if (hr_local_wait(&run->local, LOOK_NS)) {
             return stop_early(run);

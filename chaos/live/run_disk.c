@@ -28,7 +28,7 @@ static bool may_be_filled(const struct hr_run *run, uint32_t node)
         const char *subject = run->scenario.faults[i].subject;
         bool is_meant = strcmp(subject, name) == 0 ||
                         (strncmp(subject, name, region_bytes) == 0 && strcmp(subject + region_bytes, "owner") == 0);
-        if (run->scenario.faults[i].deed == HR_DEED_FILL && is_meant) {
+        if (run->scenario.faults[i].deed == HR_LIVE_FAULT_FILL && is_meant) {
             return true;
         }
     }
@@ -55,7 +55,7 @@ static int watch_syncs(struct hr_run *run)
 {
     bool is_any_slow = false;
     for (uint32_t i = 0; i < run->scenario.fault_count; i++) {
-        is_any_slow |= run->scenario.faults[i].deed == HR_DEED_SLOW;
+        is_any_slow |= run->scenario.faults[i].deed == HR_LIVE_FAULT_SLOW;
     }
     if (is_any_slow && !hr_syncs_open(&run->syncs, &run->local)) {
         (void)hr_cmd_fail_errno("the fault `slow` cannot install its system call filter", "seccomp");

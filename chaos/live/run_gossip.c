@@ -104,9 +104,10 @@ int hr_run_gossip_open(struct hr_run *run)
     bool needs_names = false, needs_relays = strcmp(run->scenario.delay, "0s") != 0;
     needs_relays |= run->scenario.loss_ppm > 0 || run->scenario.bits_per_s > 0;
     for (uint32_t i = 0; i < run->scenario.fault_count; i++) {
-        enum hr_deed deed = run->scenario.faults[i].deed;
-        needs_names |= deed == HR_DEED_MOVE || deed == HR_DEED_STALE_DNS || deed == HR_DEED_SILENT_DNS;
-        needs_relays |= deed <= HR_DEED_LOSS;
+        enum hr_live_fault_kind deed = run->scenario.faults[i].deed;
+        needs_names |=
+            deed == HR_LIVE_FAULT_MOVE || deed == HR_LIVE_FAULT_STALE_DNS || deed == HR_LIVE_FAULT_SILENT_DNS;
+        needs_relays |= deed <= HR_LIVE_FAULT_LOSS;
     }
     if (!needs_names) {
         return HR_EXIT_DONE;
@@ -172,14 +173,14 @@ static int strike_move(struct hr_run *run, uint32_t node, bool is_over)
     return status == HR_EXIT_DONE ? hr_local_start_node(&run->local, node) : status;
 }
 
-int hr_run_gossip_strike(struct hr_run *run, enum hr_deed deed, uint32_t node, bool is_over)
+int hr_run_gossip_strike(struct hr_run *run, enum hr_live_fault_kind deed, uint32_t node, bool is_over)
 {
     switch ((int)deed) {
-    case HR_DEED_ABORT:
+    case HR_LIVE_FAULT_ABORT:
         return strike_abort(run, node, is_over);
-    case HR_DEED_MOVE:
+    case HR_LIVE_FAULT_MOVE:
         return strike_move(run, node, is_over);
-    case HR_DEED_STALE_DNS:
+    case HR_LIVE_FAULT_STALE_DNS:
         run->names[node].is_stale = !is_over;
         return write_hosts(run);
     default:

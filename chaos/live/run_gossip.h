@@ -22,6 +22,6 @@ struct hr_run_name {
 /* After the node files are written. Namespaces need root. */
 int hr_run_gossip_open(struct hr_run *run);
 
-int hr_run_gossip_strike(struct hr_run *run, enum hr_deed deed, uint32_t node, bool is_over);
+int hr_run_gossip_strike(struct hr_run *run, enum hr_live_fault_kind deed, uint32_t node, bool is_over);
 
 #endif

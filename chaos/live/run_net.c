@@ -20,7 +20,8 @@ static bool needs_packets(const struct hr_scenario *scenario)
 {
     bool needs = scenario->bits_per_s > 0 || scenario->loss_ppm > 0;
     for (uint32_t i = 0; i < scenario->fault_count; i++) {
-        needs |= scenario->faults[i].deed == HR_DEED_DEAD_FLOW || scenario->faults[i].deed == HR_DEED_BANDWIDTH;
+        needs |=
+            scenario->faults[i].deed == HR_LIVE_FAULT_DEAD_FLOW || scenario->faults[i].deed == HR_LIVE_FAULT_BANDWIDTH;
     }
     return needs;
 }
@@ -50,16 +51,16 @@ int hr_run_net_strike(struct hr_run *run, const struct hr_fault_plan *fault, uin
     struct hr_local_links *links = &run->net.links;
     struct hr_problem problem;
     switch ((int)fault->deed) {
-    case HR_DEED_DELAY:
+    case HR_LIVE_FAULT_DELAY:
         links->delay_ns = delay_of(is_over ? run->scenario.delay : fault->subject);
         break;
-    case HR_DEED_LOSS:
+    case HR_LIVE_FAULT_LOSS:
         links->loss_ppm = is_over ? run->scenario.loss_ppm : fault->loss_ppm;
         break;
-    case HR_DEED_BANDWIDTH:
+    case HR_LIVE_FAULT_BANDWIDTH:
         links->bits_per_s = is_over ? run->scenario.bits_per_s : fault->bits_per_s;
         break;
-    case HR_DEED_DEAD_FLOW:
+    case HR_LIVE_FAULT_DEAD_FLOW:
         links->regions[region].has_dead_flow = !is_over;
         break;
     default:
@@ -71,6 +72,6 @@ int hr_run_net_strike(struct hr_run *run, const struct hr_fault_plan *fault, uin
 enum hr_local_cut hr_run_cut_of(const struct hr_fault_plan *fault, bool is_over)
 {
     static const enum hr_local_cut cuts[] = {
-        [HR_DEED_CUT] = HR_LOCAL_CUT, [HR_DEED_MUTE] = HR_LOCAL_MUTE, [HR_DEED_DEAF] = HR_LOCAL_DEAF};
+        [HR_LIVE_FAULT_CUT] = HR_LOCAL_CUT, [HR_LIVE_FAULT_MUTE] = HR_LOCAL_MUTE, [HR_LIVE_FAULT_DEAF] = HR_LOCAL_DEAF};
     return is_over ? HR_LOCAL_HEALED : cuts[fault->deed];
 }

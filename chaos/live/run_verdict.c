@@ -128,9 +128,9 @@ static uint64_t allowance(const struct hr_run *run, hr_ns before)
         if (region == run->local.plan.region_count || at >= before) {
             continue;
         }
-        if (fault->deed == HR_DEED_KILL || fault->deed == HR_DEED_MOVE) {
+        if (fault->deed == HR_LIVE_FAULT_KILL || fault->deed == HR_LIVE_FAULT_MOVE) {
             sum += count(run, region, at - FORGETS_NS, at + HR_RUN_SLOT_NS).admitted;
-        } else if (fault->deed == HR_DEED_CLOCK && fault->steady_ms > 0) {
+        } else if (fault->deed == HR_LIVE_FAULT_CLOCK && fault->steady_ms > 0) {
             uint64_t jump = refill(run, fault->steady_ms * HR_NS_PER_MS);
             sum += hr_min(jump, run->scenario.burst);
         }
@@ -198,12 +198,12 @@ static uint64_t forgettable(const struct hr_run *run, uint32_t region)
         if (region_struck(run, &run->strikes[i]) != region) {
             continue;
         }
-        enum hr_deed deed = run->scenario.faults[run->strikes[i].fault].deed;
+        enum hr_live_fault_kind deed = run->scenario.faults[run->strikes[i].fault].deed;
         hr_ns at = run->struck[run->strikes[i].strike].at, since = hr_min(disk_failed, at);
-        if (deed == HR_DEED_FILL || deed == HR_DEED_SLOW) {
+        if (deed == HR_LIVE_FAULT_FILL || deed == HR_LIVE_FAULT_SLOW) {
             disk_failed = since;
-        } else if (deed == HR_DEED_KILL || deed == HR_DEED_MOVE || deed == HR_DEED_PAUSE || deed == HR_DEED_ABORT ||
-                   (deed == HR_DEED_STOP && disk_failed <= at)) {
+        } else if (deed == HR_LIVE_FAULT_KILL || deed == HR_LIVE_FAULT_MOVE || deed == HR_LIVE_FAULT_PAUSE ||
+                   deed == HR_LIVE_FAULT_ABORT || (deed == HR_LIVE_FAULT_STOP && disk_failed <= at)) {
             hr_ns from = since - FORGETS_NS > counted_to ? since - FORGETS_NS : counted_to;
             counted_to = at + HR_RUN_SLOT_NS;
             sum += count(run, region, from, counted_to).admitted;
@@ -220,7 +220,7 @@ static void check_ledger(struct hr_run *run)
     for (uint32_t region = 0; region < run->local.plan.region_count; region++) {
         uint64_t own = count(run, region, 0, INT64_MAX).admitted;
         uint64_t missing = own > run->ledgers[region] ? own - run->ledgers[region] : 0;
-        uint64_t most = run->scenario.ledger == HR_JOURNAL_PERIODIC ? forgettable(run, region) : 0;
+        uint64_t most = run->scenario.ledger == HR_SCENARIO_LEDGER_PERIODIC ? forgettable(run, region) : 0;
         is_held = is_held && missing <= most;
         admitted += own;
         forgotten += missing;
@@ -331,7 +331,7 @@ void hr_run_judge(struct hr_run *run)
         check_burst(run);
     }
     check_comparison(run);
-    if (run->scenario.ledger != HR_JOURNAL_NONE) {
+    if (run->scenario.ledger != HR_SCENARIO_LEDGER_NONE) {
         check_ledger(run);
     }
     if (run->scenario.reserve_part_ppm > 0 && hr_run_has_cap(run)) {

@@ -23,18 +23,18 @@ struct reader {
 };
 
 /* A fault's keys: the deeds, in their order, and then its times. */
-enum { AT = HR_DEED_COUNT, FOR, EVERY, UNTIL, FAULT_KEYS };
+enum { AT = HR_LIVE_FAULT_COUNT, FOR, EVERY, UNTIL, FAULT_KEYS };
 static const char *const fault_keys[FAULT_KEYS] = {
     "cut",  "mute", "deaf",  "dead_flow", "bandwidth", "delay",      "loss",  "starve", "kill", "stop",  "pause",
     "fill", "slow", "abort", "move",      "stale_dns", "silent_dns", "clock", "at",     "for",  "every", "until"};
 static const char *const ledgers[] = {"none", "periodic", "reserved"};
 
-const char *hr_deed_name(enum hr_deed deed)
+const char *hr_deed_name(enum hr_live_fault_kind deed)
 {
     return fault_keys[deed];
 }
 
-const char *hr_journal_name(enum hr_journal ledger)
+const char *hr_scenario_ledger_name(enum hr_scenario_ledger ledger)
 {
     return ledgers[ledger];
 }
@@ -281,9 +281,9 @@ static bool read_customers(const struct reader *r, hr_doc_node map)
 static bool read_ledger(const struct reader *r, hr_doc_node node)
 {
     static const struct hr_doc_keys words = {"ledger", COUNT_OF(ledgers), ledgers};
-    uint32_t ledger = HR_JOURNAL_NONE;
+    uint32_t ledger = HR_SCENARIO_LEDGER_NONE;
     bool is_read = node == 0 || hr_doc_choice(r->doc, node, &words, &ledger, r->problem);
-    r->scenario->ledger = (enum hr_journal)ledger;
+    r->scenario->ledger = (enum hr_scenario_ledger)ledger;
     return is_read;
 }
 
@@ -344,13 +344,13 @@ static bool is_node(const struct hr_scenario *scenario, const char *name)
 static bool check_subject(const struct reader *r, hr_doc_node node, struct hr_fault_plan *fault)
 {
     hr_ns delay;
-    if (fault->deed == HR_DEED_DELAY) {
+    if (fault->deed == HR_LIVE_FAULT_DELAY) {
         return read_time(r, node, "delay", &delay);
     }
-    if (fault->deed == HR_DEED_BANDWIDTH) {
+    if (fault->deed == HR_LIVE_FAULT_BANDWIDTH) {
         return read_bandwidth(r, node, &fault->bits_per_s);
     }
-    if (fault->deed == HR_DEED_LOSS) {
+    if (fault->deed == HR_LIVE_FAULT_LOSS) {
         return read_percent(r, node, "loss", &fault->loss_ppm);
     }
     if (is_region(r->scenario, fault->subject)) {
@@ -364,7 +364,7 @@ static bool check_subject(const struct reader *r, hr_doc_node node, struct hr_fa
     if (r->scenario->customers.count > 0 && strcmp(strrchr(fault->subject, '-'), "-owner") == 0) {
         return hr_doc_fault(r->doc, node, r->problem, "with customers every node is an owner: name a node or a region");
     }
-    return r->scenario->ledger == HR_JOURNAL_NONE || strcmp(strrchr(fault->subject, '-'), "-owner") != 0 ||
+    return r->scenario->ledger == HR_SCENARIO_LEDGER_NONE || strcmp(strrchr(fault->subject, '-'), "-owner") != 0 ||
            hr_doc_fault(r->doc, node, r->problem, "with a ledger there are two owners: name a node or a region");
 }
 
@@ -406,7 +406,7 @@ static bool read_slow(const struct reader *r, hr_doc_node map, struct hr_fault_p
 static bool read_deed(const struct reader *r, hr_doc_node map, const hr_doc_node *values, struct hr_fault_plan *fault)
 {
     uint32_t count = 0;
-    for (enum hr_deed deed = HR_DEED_CUT; deed <= HR_DEED_CLOCK; deed++) {
+    for (enum hr_live_fault_kind deed = HR_LIVE_FAULT_CUT; deed <= HR_LIVE_FAULT_CLOCK; deed++) {
         if (values[deed] != 0) {
             fault->deed = deed;
         }
@@ -419,11 +419,11 @@ static bool read_deed(const struct reader *r, hr_doc_node map, const hr_doc_node
             "pause, fill, slow, abort, move, stale_dns, silent_dns and clock");
     }
     hr_doc_node node = values[fault->deed];
-    if (fault->deed == HR_DEED_CLOCK) {
+    if (fault->deed == HR_LIVE_FAULT_CLOCK) {
         return read_clock(r, node, fault);
     }
-    return fault->deed == HR_DEED_SLOW ? read_slow(r, node, fault)
-                                       : read_subject(r, node, hr_deed_name(fault->deed), fault);
+    return fault->deed == HR_LIVE_FAULT_SLOW ? read_slow(r, node, fault)
+                                             : read_subject(r, node, hr_deed_name(fault->deed), fault);
 }
 
 static bool check_times(const struct reader *r, hr_doc_node map, const struct hr_fault_plan *fault)
@@ -464,7 +464,7 @@ static bool refuse_incidents(const struct reader *r, hr_doc_node map)
     if (hr_doc_kind(r->doc, map) != HR_DOC_MAP) {
         return true; /* the reader of its fields reports that */
     }
-    for (enum hr_strike strike = HR_BASIC_KINDS; strike < HR_STRIKE_STARVE; strike++) {
+    for (enum hr_sim_fault_kind strike = HR_BASIC_KINDS; strike < HR_STRIKE_STARVE; strike++) {
         const char *name = hr_strike_forms[strike].name;
         if (hr_doc_find(r->doc, map, hr_span_of(name)) != 0) {
             return hr_doc_fault(r->doc, map, r->problem,
@@ -580,11 +580,12 @@ static void write_customer_limit(const struct hr_scenario *scenario, FILE *out)
 void hr_scenario_write_limits(const struct hr_scenario *scenario, FILE *out)
 {
     (scenario->customers.count > 0 ? write_customer_limit : write_cap)(scenario, out);
-    if (scenario->ledger != HR_JOURNAL_NONE) { /* no run is long enough to use it up, or to see a unit come back */
+    if (scenario->ledger !=
+        HR_SCENARIO_LEDGER_NONE) { /* no run is long enough to use it up, or to see a unit come back */
         (void)fprintf(out,
                       "  - {name: ledger, when: {tenant: \"*\"}, algorithm: token_bucket, rate: 1/d, burst: 1000M,\n"
                       "     durability: %s, on_unavailable: deny}\n",
-                      hr_journal_name(scenario->ledger));
+                      hr_scenario_ledger_name(scenario->ledger));
     }
 }
 

@@ -31,41 +31,41 @@
 #define HR_SCENARIO_TEXT_BYTES_MAX 255
 #define HR_SCENARIO_LASTS_NS_MAX (3600 * HR_NS_PER_S)
 
-enum hr_deed {
-    HR_DEED_CUT,       /* a region: nothing passes between it and the others */
-    HR_DEED_MUTE,      /* a region: nothing that it sends reaches the others */
-    HR_DEED_DEAF,      /* a region: nothing that the others send reaches it */
-    HR_DEED_DEAD_FLOW, /* a region: one of its connections to another loses all packets */
-    HR_DEED_BANDWIDTH, /* between all regions, each way */
-    HR_DEED_DELAY,     /* the same */
-    HR_DEED_LOSS,      /* the same */
-    HR_DEED_STARVE,    /* a region: its nodes pause in turn (chaos/world/starve.h) */
-    HR_DEED_KILL,      /* a node, with SIGKILL; it is started again when the fault is over */
-    HR_DEED_STOP,      /* a node, with SIGTERM; the same */
-    HR_DEED_PAUSE,     /* a node, with SIGSTOP, until SIGCONT */
-    HR_DEED_FILL,      /* a node's disk, a small one of its own, is full */
-    HR_DEED_SLOW,      /* each sync of a node's disk takes longer */
+enum hr_live_fault_kind {
+    HR_LIVE_FAULT_CUT,       /* a region: nothing passes between it and the others */
+    HR_LIVE_FAULT_MUTE,      /* a region: nothing that it sends reaches the others */
+    HR_LIVE_FAULT_DEAF,      /* a region: nothing that the others send reaches it */
+    HR_LIVE_FAULT_DEAD_FLOW, /* a region: one of its connections to another loses all packets */
+    HR_LIVE_FAULT_BANDWIDTH, /* between all regions, each way */
+    HR_LIVE_FAULT_DELAY,     /* the same */
+    HR_LIVE_FAULT_LOSS,      /* the same */
+    HR_LIVE_FAULT_STARVE,    /* a region: its nodes pause in turn (chaos/world/starve.h) */
+    HR_LIVE_FAULT_KILL,      /* a node, with SIGKILL; it is started again when the fault is over */
+    HR_LIVE_FAULT_STOP,      /* a node, with SIGTERM; the same */
+    HR_LIVE_FAULT_PAUSE,     /* a node, with SIGSTOP, until SIGCONT */
+    HR_LIVE_FAULT_FILL,      /* a node's disk, a small one of its own, is full */
+    HR_LIVE_FAULT_SLOW,      /* each sync of a node's disk takes longer */
 
-    HR_DEED_ABORT,      /* a node is paused, and connections to its gossip port are reset before it can accept them */
-    HR_DEED_MOVE,       /* a node is killed, and starts at another gossip address when the fault is over */
-    HR_DEED_STALE_DNS,  /* a node's name keeps its address */
-    HR_DEED_SILENT_DNS, /* queries for a node's name get no answer */
+    HR_LIVE_FAULT_ABORT, /* a node is paused, and connections to its gossip port are reset before it can accept them */
+    HR_LIVE_FAULT_MOVE,  /* a node is killed, and starts at another gossip address when the fault is over */
+    HR_LIVE_FAULT_STALE_DNS,  /* a node's name keeps its address */
+    HR_LIVE_FAULT_SILENT_DNS, /* queries for a node's name get no answer */
 
-    HR_DEED_CLOCK, /* a node's clocks go wrong by so much, or more and more */
+    HR_LIVE_FAULT_CLOCK, /* a node's clocks go wrong by so much, or more and more */
 };
-#define HR_DEED_COUNT (HR_DEED_CLOCK + 1)
+#define HR_LIVE_FAULT_COUNT (HR_LIVE_FAULT_CLOCK + 1)
 
-static inline bool hr_deed_is_of_node(enum hr_deed deed)
+static inline bool hr_deed_is_of_node(enum hr_live_fault_kind deed)
 {
-    return deed >= HR_DEED_KILL;
+    return deed >= HR_LIVE_FAULT_KILL;
 }
 
-const char *hr_deed_name(enum hr_deed deed);
+const char *hr_deed_name(enum hr_live_fault_kind deed);
 
 struct hr_fault_plan {
     hr_ns at, lasts;    /* lasts 0: to the end */
     hr_ns every, until; /* every 0: it strikes once; else again and again, up to until */
-    enum hr_deed deed;
+    enum hr_live_fault_kind deed;
     /* A region, a node as us-1, or us-owner: the node that answers for the cap in its region; of delay and loss, how
      * much. What a file does to all nodes of a region is a fault for each of them here. */
     char subject[HR_CONFIG_NAME_BYTES_MAX + 1];
@@ -78,10 +78,10 @@ struct hr_fault_plan {
 
 /* A cap's bucket is never stored. So for faults of disks and processes all requests may be counted by a second limit,
  * of each region alone, that is stored and never runs out: in the end it must have all that was admitted. */
-enum hr_journal { HR_JOURNAL_NONE, HR_JOURNAL_PERIODIC, HR_JOURNAL_RESERVED };
+enum hr_scenario_ledger { HR_SCENARIO_LEDGER_NONE, HR_SCENARIO_LEDGER_PERIODIC, HR_SCENARIO_LEDGER_RESERVED };
 
 /* As a file says it, which for a ledger is its durability. */
-const char *hr_journal_name(enum hr_journal ledger);
+const char *hr_scenario_ledger_name(enum hr_scenario_ledger ledger);
 
 /* A global token bucket per customer instead of the one cap, loaded by chaos/check/customers.h. */
 struct hr_scenario_customers {
@@ -109,7 +109,7 @@ struct hr_scenario {
     uint64_t cap_per_second, burst;
     uint32_t reserve_ppm;
     struct hr_scenario_customers customers;
-    enum hr_journal ledger;
+    enum hr_scenario_ledger ledger;
     uint64_t load_per_second; /* in each region */
     hr_ns lasts;
     uint32_t fault_count;

@@ -55,7 +55,7 @@ enum hr_err hr_traffic_add_check(struct hr_traffic *traffic, const struct hr_req
 }
 
 /* The array is allocated at its full size, of which only the used pages become real. */
-enum hr_err hr_traffic_add_stream(struct hr_traffic *traffic, struct hr_stream stream)
+enum hr_err hr_traffic_add_stream(struct hr_traffic *traffic, struct hr_traffic_stream stream)
 {
     if (traffic->streams == NULL) {
         traffic->streams = malloc(HR_TRAFFIC_STREAMS_MAX * sizeof(stream));
@@ -96,7 +96,7 @@ uint32_t hr_player_take(struct hr_player *player, uint32_t region)
     if (!hr_queue_take(&player->queues[region], &event)) {
         return 0;
     }
-    const struct hr_stream *stream = &player->traffic->streams[event.who];
+    const struct hr_traffic_stream *stream = &player->traffic->streams[event.who];
     plan_stream(player, region, event.who, event.at + stream->every);
     return stream->check;
 }

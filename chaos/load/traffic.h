@@ -21,7 +21,7 @@
 #define HR_TRAFFIC_STREAMS_MAX 4000000
 #define HR_TRAFFIC_CHECK_BYTES_MAX 3800 /* the simulator's clients add an id, within 4 KiB */
 
-struct hr_stream {
+struct hr_traffic_stream {
     hr_ns first, every;
     uint32_t check;
     uint32_t region; /* modulo the number of regions */
@@ -30,7 +30,7 @@ struct hr_stream {
 struct hr_traffic {
     uint32_t check_count, stream_count;
     struct hr_span *checks; /* packed params */
-    struct hr_stream *streams;
+    struct hr_traffic_stream *streams;
     uint32_t *index;       /* hash table of the checks, each plus one */
     char about[160];       /* a phrase for reports, without any text of the user */
     uint64_t other_lines;  /* of a file: lines that are no checks, or are peeks */
@@ -63,7 +63,7 @@ HR_MUST enum hr_err hr_traffic_add_check(struct hr_traffic *traffic, const struc
                                          uint32_t *ret_check);
 
 /* HR_E_TOO_MANY, HR_E_MEMORY. */
-HR_MUST enum hr_err hr_traffic_add_stream(struct hr_traffic *traffic, struct hr_stream stream);
+HR_MUST enum hr_err hr_traffic_add_stream(struct hr_traffic *traffic, struct hr_traffic_stream stream);
 
 /* Player: the requests of a traffic in the order of time, for each region. */
 struct hr_player {

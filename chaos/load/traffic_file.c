@@ -44,7 +44,7 @@ static enum hr_err add_request(struct reader *reader, const struct hr_request *r
 {
     struct hr_attribute kept[HR_ATTRIBUTES_MAX] = {{HR_SPAN("any"), HR_SPAN("")}};
     struct hr_request request = *recorded;
-    struct hr_stream stream = {.first = at, .region = NO_REGION};
+    struct hr_traffic_stream stream = {.first = at, .region = NO_REGION};
     uint32_t count = 0, known = reader->traffic->check_count;
     for (uint32_t i = 0; i < recorded->attribute_count; i++) {
         const struct hr_attribute *attribute = &recorded->attributes[i];
@@ -148,7 +148,7 @@ static bool finish(struct reader *reader)
     hr_ns every =
         hr_max(span + span / hr_max(count - 1, 1U), reader->fills_run ? 2 * reader->plan->lasts : HR_NS_PER_S);
     for (uint32_t i = 0; i < count; i++) {
-        struct hr_stream *stream = &traffic->streams[i];
+        struct hr_traffic_stream *stream = &traffic->streams[i];
         stream->every = every;
         if (stream->region == NO_REGION) {
             stream->region = choose_region(space, &space->shapes[stream->check], i);

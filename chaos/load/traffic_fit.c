@@ -225,8 +225,9 @@ static enum hr_err add_streams(struct fitter *fitter, const struct key *key, uin
     fitter->counts[is_abusive]++;
     fitter->rate_milli += (uint64_t)(MILLI_NS / interval);
     for (uint32_t i = 0; i < regions && err == HR_OK; i++) {
-        err = hr_traffic_add_stream(
-            fitter->traffic, (struct hr_stream){first + i * interval, regions * interval, key->check, number + i});
+        err =
+            hr_traffic_add_stream(fitter->traffic, (struct hr_traffic_stream){first + i * interval, regions * interval,
+                                                                              key->check, number + i});
     }
     return err;
 }

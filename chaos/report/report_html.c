@@ -78,7 +78,7 @@ static void put_verdicts(const struct hr_sim_outcome *outcome, FILE *out)
 
 /* --- charts --- */
 
-static enum hr_page_track track_of(enum hr_strike strike)
+static enum hr_page_track track_of(enum hr_sim_fault_kind strike)
 {
     if (strike <= HR_STRIKE_SLOW || strike >= HR_STRIKE_REBOOT) {
         return HR_PAGE_PROCESS;
@@ -129,7 +129,7 @@ static void put_faults(const struct hr_sim_told *told, FILE *out)
     static const char *const columns[] = {"Kind", ">Injected", "What it does"};
     (void)fputs("<h2>Faults</h2>", out);
     hr_page_table("faults", columns, sizeof(columns) / sizeof(columns[0]), out);
-    for (enum hr_strike strike = 0; strike < HR_STRIKE_COUNT; strike++) {
+    for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         if (told->outcome->strikes[strike] > 0) {
             (void)fprintf(out, "<tr><td><code>%s</code></td><td class=\"n\">%" PRIu64 "</td><td>%s</td></tr>",
                           hr_strike_forms[strike].name, told->outcome->strikes[strike], hr_strike_forms[strike].text);

@@ -86,7 +86,7 @@ static bool add_strikes(struct hr_results *results, const json_t *faults)
     json_array_foreach(faults, i, fault)
     {
         const char *kind = json_string_value(json_object_get(fault, "kind"));
-        enum hr_strike strike;
+        enum hr_sim_fault_kind strike;
         if (kind == NULL || !hr_strike_find(hr_span_of(kind), &strike)) {
             return false;
         }

@@ -12,15 +12,15 @@ struct page {
 
 /* --- faults --- */
 
-static enum hr_page_track track_of(enum hr_deed deed)
+static enum hr_page_track track_of(enum hr_live_fault_kind deed)
 {
-    if (deed <= HR_DEED_LOSS) {
+    if (deed <= HR_LIVE_FAULT_LOSS) {
         return HR_PAGE_NETWORK;
     }
-    if (deed == HR_DEED_CLOCK) {
+    if (deed == HR_LIVE_FAULT_CLOCK) {
         return HR_PAGE_CLOCK;
     }
-    return deed == HR_DEED_FILL || deed == HR_DEED_SLOW ? HR_PAGE_DISK : HR_PAGE_PROCESS;
+    return deed == HR_LIVE_FAULT_FILL || deed == HR_LIVE_FAULT_SLOW ? HR_PAGE_DISK : HR_PAGE_PROCESS;
 }
 
 /* When a strike was undone; those that are not last to the end. */

@@ -11,7 +11,7 @@ static void print_strikes(const struct hr_sim_outcome *outcome, FILE *out)
 {
     bool is_first = true;
     (void)fputs("faults  ", out);
-    for (enum hr_strike strike = 0; strike < HR_STRIKE_COUNT; strike++) {
+    for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         if (outcome->strikes[strike] > 0) {
             (void)fprintf(out, "%s%s %" PRIu64, is_first ? "" : ", ", hr_strike_forms[strike].name,
                           outcome->strikes[strike]);

@@ -10,14 +10,14 @@
 #define BURST_ONE_IN 8
 #define BURST_FACTOR 3
 
-static uint64_t burst_dice(const struct hr_load *load, uint32_t region, hr_ns at)
+static uint64_t burst_dice(const struct hr_sim_load *load, uint32_t region, hr_ns at)
 {
     uint64_t slot = (uint64_t)(at / BURST_SLOT_NS);
     struct hr_rng rng = hr_random_fork(load->seed + slot, 16 + region);
     return hr_rng_next(&rng);
 }
 
-static bool is_burst(const struct hr_load *load, uint32_t region, hr_ns at, uint64_t *ret_dice)
+static bool is_burst(const struct hr_sim_load *load, uint32_t region, hr_ns at, uint64_t *ret_dice)
 {
     if (at % BURST_SLOT_NS >= BURST_NS) {
         return false;
@@ -27,7 +27,7 @@ static bool is_burst(const struct hr_load *load, uint32_t region, hr_ns at, uint
 }
 
 /* From a half of the mean at night to one and a half at noon, in a straight line. In thousandths. */
-static uint64_t day_factor(const struct hr_load *load, uint32_t region, hr_ns at)
+static uint64_t day_factor(const struct hr_sim_load *load, uint32_t region, hr_ns at)
 {
     uint64_t of_day = (uint64_t)((at + DAY_NS / load->regions * region) % DAY_NS);
     uint64_t half = (uint64_t)DAY_NS / 2;
@@ -35,14 +35,14 @@ static uint64_t day_factor(const struct hr_load *load, uint32_t region, hr_ns at
     return 500 + 1000 * (from_night / 1000) / (half / 1000);
 }
 
-uint64_t hr_load_rate(const struct hr_load *load, uint32_t region, hr_ns at)
+uint64_t hr_load_rate(const struct hr_sim_load *load, uint32_t region, hr_ns at)
 {
     uint64_t dice;
     uint64_t rate = load->rps * day_factor(load, region, at) / load->regions;
     return is_burst(load, region, at, &dice) ? rate * BURST_FACTOR : rate;
 }
 
-hr_ns hr_load_wait(struct hr_load *load, uint32_t region, hr_ns at)
+hr_ns hr_load_wait(struct hr_sim_load *load, uint32_t region, hr_ns at)
 {
     if (load->player.traffic != NULL) {
         return hr_player_due(&load->player, region) - at;
@@ -52,7 +52,7 @@ hr_ns hr_load_wait(struct hr_load *load, uint32_t region, hr_ns at)
     return hr_random_wait(&load->waits, &load->rng, mean) + 1;
 }
 
-uint32_t hr_load_shape(struct hr_load *load, uint32_t region, hr_ns at)
+uint32_t hr_load_shape(struct hr_sim_load *load, uint32_t region, hr_ns at)
 {
     if (load->player.traffic != NULL) {
         return hr_player_take(&load->player, region);

@@ -13,7 +13,7 @@
 #include "chaos/load/traffic.h"
 #include "chaos/world/random.h"
 
-struct hr_load {
+struct hr_sim_load {
     uint64_t seed;
     uint32_t regions;
     uint32_t rps; /* of all regions together, as the mean of a day without bursts */
@@ -25,10 +25,10 @@ struct hr_load {
 };
 
 /* Of a region at `at` (since the run began), in thousandths of requests a second. */
-uint64_t hr_load_rate(const struct hr_load *load, uint32_t region, hr_ns at);
+uint64_t hr_load_rate(const struct hr_sim_load *load, uint32_t region, hr_ns at);
 
 /* How long until the region's next request comes, and which it is. */
-hr_ns hr_load_wait(struct hr_load *load, uint32_t region, hr_ns at);
-uint32_t hr_load_shape(struct hr_load *load, uint32_t region, hr_ns at);
+hr_ns hr_load_wait(struct hr_sim_load *load, uint32_t region, hr_ns at);
+uint32_t hr_load_shape(struct hr_sim_load *load, uint32_t region, hr_ns at);
 
 #endif

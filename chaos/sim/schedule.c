@@ -20,9 +20,9 @@ const struct hr_strike_form hr_strike_forms[HR_STRIKE_COUNT] = {
 #undef X
 };
 
-bool hr_strike_find(struct hr_span name, enum hr_strike *ret_strike)
+bool hr_strike_find(struct hr_span name, enum hr_sim_fault_kind *ret_strike)
 {
-    for (enum hr_strike strike = 0; strike < HR_STRIKE_COUNT; strike++) {
+    for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         if (hr_span_equal(hr_span_of(hr_strike_forms[strike].name), name)) {
             *ret_strike = strike;
             return true;
@@ -83,7 +83,7 @@ uint32_t hr_schedule_count_open(const struct hr_schedule *schedule, hr_ns at)
     return count;
 }
 
-static bool needs_region(enum hr_strike strike)
+static bool needs_region(enum hr_sim_fault_kind strike)
 {
     return strike >= HR_STRIKE_SHORT_MEMORY;
 }
@@ -100,12 +100,12 @@ void hr_schedule_deinit(struct hr_schedule *schedule)
  * (docs/operate/runbook/nodes.md). */
 #define REPAIR_NS (15 * HR_NS_PER_S)
 
-static bool is_reboot(enum hr_strike strike)
+static bool is_reboot(enum hr_sim_fault_kind strike)
 {
     return strike == HR_STRIKE_REBOOT || strike == HR_STRIKE_POWER_LOSS;
 }
 
-static bool is_of_majority(enum hr_strike strike)
+static bool is_of_majority(enum hr_sim_fault_kind strike)
 {
     return strike == HR_STRIKE_LOSE_MAJORITY || strike == HR_STRIKE_WIPE_MAJORITY;
 }
@@ -131,7 +131,7 @@ hr_ns hr_striking_returns_at(const struct hr_striking *striking, struct hr_sim_s
 /* NULL, or why this cluster cannot have the incident. */
 static const char *check_incident(const struct hr_striking *striking, struct hr_sim_shape shape)
 {
-    enum hr_strike strike = striking->strike;
+    enum hr_sim_fault_kind strike = striking->strike;
     const struct hr_sim_place a = striking->places[0], b = striking->places[1];
     if (hr_strike_is_dead_flow(strike) &&
         (a.kind != HR_SIM_PLACE_NODE || b.kind != HR_SIM_PLACE_NODE || a.index == b.index)) {
@@ -236,10 +236,10 @@ static struct swarm draw_swarm(const struct hr_schedule_wish *wish)
     return swarm;
 }
 
-static enum hr_strike draw_strike(struct swarm *swarm)
+static enum hr_sim_fault_kind draw_strike(struct swarm *swarm)
 {
     for (;;) {
-        enum hr_strike strike = (enum hr_strike)hr_rng_below(&swarm->rng, HR_BASIC_KINDS);
+        enum hr_sim_fault_kind strike = (enum hr_sim_fault_kind)hr_rng_below(&swarm->rng, HR_BASIC_KINDS);
         if ((swarm->strikes & HR_STRIKE_BIT(strike)) != 0) {
             return strike;
         }
@@ -342,7 +342,7 @@ static bool draw_incident(struct hr_rng *rng, const struct hr_schedule_wish *wis
     for (uint32_t i = 0; i < INCIDENT_TRIES; i++) {
         struct hr_striking incident = {.from = from - from % HR_NS_PER_MS};
         do {
-            incident.strike = (enum hr_strike)hr_random_between(rng, HR_BASIC_KINDS, HR_STRIKE_STARVE - 1);
+            incident.strike = (enum hr_sim_fault_kind)hr_random_between(rng, HR_BASIC_KINDS, HR_STRIKE_STARVE - 1);
         } while ((kinds & HR_STRIKE_BIT(incident.strike)) == 0);
         const int64_t *seconds = incident_seconds[incident.strike];
         hr_ns lasts = hr_random_between(rng, seconds[0] * 1000, seconds[1] * 1000) * HR_NS_PER_MS;
@@ -413,7 +413,7 @@ static enum hr_err draw_starves(struct hr_schedule *schedule, const struct hr_sc
 #define SHORT_MEMORY_PERCENT 75
 
 /* About how long the operator needs to carry an action out, or to undo it. */
-static hr_ns time_for(enum hr_strike strike, struct hr_sim_shape shape)
+static hr_ns time_for(enum hr_sim_fault_kind strike, struct hr_sim_shape shape)
 {
     hr_ns roll_ns = RESTART_NS * shape.regions * shape.nodes;
     if (strike == HR_STRIKE_ROTATE_KEY) {
@@ -429,7 +429,8 @@ static struct hr_striking draw_action(struct hr_rng *rng, const struct hr_schedu
 {
     struct hr_striking action = {.from = from, .number = hr_random_between(rng, 2, WEIGHT_MAX)};
     do { /* the range omits one value for each fault that is not basic, so a new one changes no seed's actions */
-        action.strike = (enum hr_strike)hr_random_between(rng, HR_FAULT_KINDS - HR_BASIC_KINDS, HR_STRIKE_COUNT - 1);
+        action.strike =
+            (enum hr_sim_fault_kind)hr_random_between(rng, HR_FAULT_KINDS - HR_BASIC_KINDS, HR_STRIKE_COUNT - 1);
     } while ((wish->strikes & HR_ACTION_MASK & HR_STRIKE_BIT(action.strike)) == 0);
     if (action.strike == HR_STRIKE_SHORT_MEMORY) { /* after further faults one node may have to hold all counters */
         action.number = (wish->strikes & HR_FAULT_MASK) == 0 && wish->shape.nodes > 2 ? SHORT_MEMORY_PERCENT : 200;
@@ -615,7 +616,7 @@ static bool parse_amount(struct hr_span word, const char *unit, int64_t *ret_num
 }
 
 /* A number of a file may be harder than any that is drawn, but never so large that a sum could overflow. */
-static bool number_is_good(enum hr_strike strike, int64_t number)
+static bool number_is_good(enum hr_sim_fault_kind strike, int64_t number)
 {
     const int64_t max = strike == HR_STRIKE_DRIFT  ? HR_SIM_DRIFT_PPM_MAX
                         : strike >= HR_FAULT_KINDS ? 1000

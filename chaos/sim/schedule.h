@@ -87,7 +87,7 @@
     X(RETIRE, "retire", 1, "", "a region is retired and later added again; from 0 ms, it is a new one")         \
     X(LOSE_REGION, "lose-region", 1, "", "a region is killed for good, and later removed with --lost")
 
-enum hr_strike {
+enum hr_sim_fault_kind {
 #define X(strike, name, places, unit, text) HR_STRIKE_##strike,
     HR_STRIKE_LIST(X)
 #undef X
@@ -103,23 +103,23 @@ enum hr_strike {
 #define HR_INCIDENT_MASK ((HR_STRIKE_BIT(HR_STRIKE_STARVE) - 1) & ~HR_BASIC_MASK)
 #define HR_ACTION_MASK ((HR_STRIKE_BIT(HR_STRIKE_COUNT) - 1) & ~HR_FAULT_MASK)
 
-static inline bool hr_strike_is_wrong_limits(enum hr_strike strike)
+static inline bool hr_strike_is_wrong_limits(enum hr_sim_fault_kind strike)
 {
     return strike == HR_STRIKE_LIMITS_MISSING || strike == HR_STRIKE_LIMITS_LOWER;
 }
 
-static inline bool hr_strike_is_dead_flow(enum hr_strike strike)
+static inline bool hr_strike_is_dead_flow(enum hr_sim_fault_kind strike)
 {
     return strike == HR_STRIKE_DEAD_FLOW || strike == HR_STRIKE_DEAD_FLOW_RPC;
 }
 
-static inline bool hr_strike_is_of_links(enum hr_strike strike)
+static inline bool hr_strike_is_of_links(enum hr_sim_fault_kind strike)
 {
     return strike >= HR_STRIKE_CUT && strike <= HR_STRIKE_CONGEST;
 }
 
 /* True if the operator carries it out step by step. All other kinds take effect at once. */
-static inline bool hr_strike_is_procedure(enum hr_strike strike)
+static inline bool hr_strike_is_procedure(enum hr_sim_fault_kind strike)
 {
     return strike >= HR_STRIKE_RELOAD || hr_strike_is_wrong_limits(strike);
 }
@@ -134,7 +134,7 @@ extern const struct hr_strike_form hr_strike_forms[HR_STRIKE_COUNT];
 
 struct hr_striking {
     hr_ns from, until; /* since the run began */
-    enum hr_strike strike;
+    enum hr_sim_fault_kind strike;
     struct hr_sim_place places[2];
     int64_t number;
 };
@@ -156,7 +156,7 @@ struct hr_schedule_wish {
     struct hr_sim_shape shape;
     hr_ns from, until; /* nothing strikes before or after */
     uint64_t seed;
-    uint64_t strikes; /* bits of enum hr_strike that may be drawn */
+    uint64_t strikes; /* bits of enum hr_sim_fault_kind that may be drawn */
 };
 
 /* Draws it: which of the strikes this seed has at all, how often, how long and how hard. Incidents, `starve` and
@@ -186,7 +186,7 @@ void hr_schedule_print(const struct hr_schedule *schedule, struct hr_sim_shape s
 void hr_striking_print(const struct hr_striking *striking, struct hr_sim_shape shape, FILE *out);
 
 /* False: there is no strike of that name. */
-bool hr_strike_find(struct hr_span name, enum hr_strike *ret_strike);
+bool hr_strike_find(struct hr_span name, enum hr_sim_fault_kind *ret_strike);
 
 void hr_schedule_deinit(struct hr_schedule *schedule);
 

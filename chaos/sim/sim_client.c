@@ -135,7 +135,7 @@ enum hr_err hr_sim_clients_init(struct hr_sim *sim)
     sim->rng = hr_random_fork(sim->options->seed, 4);
     sim->routes_rng = hr_random_fork(sim->options->seed, 10);
     hr_random_waits_init(&sim->waits);
-    sim->load = (struct hr_load){
+    sim->load = (struct hr_sim_load){
         .seed = sim->options->seed,
         .regions = sim->options->shape.regions,
         .rps = sim->options->rps,

@@ -368,7 +368,7 @@ void hr_sim_apply_faults(struct hr_sim *sim)
 
 void hr_sim_strike(struct hr_sim *sim, uint32_t index, bool begins)
 {
-    enum hr_strike strike = sim->schedule->all[index].strike;
+    enum hr_sim_fault_kind strike = sim->schedule->all[index].strike;
     hr_sim_note_regions(sim);
     set_active(sim, index, begins);
     if (hr_strike_is_procedure(strike) && begins) {
@@ -414,7 +414,7 @@ bool hr_sim_strikes_region(const struct hr_sim *sim, const struct hr_striking *s
 static bool cuts_off_one(const struct hr_sim *sim, const struct hr_striking *striking, uint32_t region)
 {
     struct hr_sim_shape shape = sim->options->shape;
-    enum hr_strike strike = striking->strike;
+    enum hr_sim_fault_kind strike = striking->strike;
     bool is_of_one = false;
     for (uint32_t place = 0; place < hr_strike_forms[strike].places; place++) {
         uint32_t count = 0;

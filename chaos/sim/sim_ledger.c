@@ -243,7 +243,7 @@ static void update(struct hr_sim *sim, uint32_t region)
 
 /* --- faults --- */
 
-enum hr_ledger_trouble hr_sim_trouble_of(enum hr_strike strike)
+enum hr_ledger_trouble hr_sim_trouble_of(enum hr_sim_fault_kind strike)
 {
     if (hr_strike_is_procedure(strike) || strike == HR_STRIKE_SLOW || strike == HR_STRIKE_STEP_WALL ||
         strike == HR_STRIKE_DRIFT || strike == HR_STRIKE_TWICE) {
@@ -255,13 +255,13 @@ enum hr_ledger_trouble hr_sim_trouble_of(enum hr_strike strike)
     return strike == HR_STRIKE_PAUSE || hr_strike_is_of_links(strike) ? HR_LEDGER_DELAYS : HR_LEDGER_LOSSES;
 }
 
-static bool holds_messages(enum hr_strike strike)
+static bool holds_messages(enum hr_sim_fault_kind strike)
 {
     return hr_sim_trouble_of(strike) == HR_LEDGER_DELAYS && strike != HR_STRIKE_CUT && strike != HR_STRIKE_CUT_ONE_WAY;
 }
 
 /* The ledger learns of lost and restored stores from its marks. */
-static bool causes_loss(enum hr_strike strike)
+static bool causes_loss(enum hr_sim_fault_kind strike)
 {
     return strike == HR_STRIKE_SHORT_MEMORY || strike == HR_STRIKE_RETIRE || strike == HR_STRIKE_LOSE_REGION;
 }

@@ -23,7 +23,7 @@ enum hr_err hr_sim_loose_init(struct hr_sim *sim)
 }
 
 /* Wrong clocks, duplicated packets and slow clients are no excuse. The operator notes its own steps. */
-static bool holds_up_reports(enum hr_strike strike)
+static bool holds_up_reports(enum hr_sim_fault_kind strike)
 {
     return strike != HR_STRIKE_STEP_WALL && strike != HR_STRIKE_DRIFT && strike != HR_STRIKE_TWICE &&
            strike != HR_STRIKE_SLOW && !hr_strike_is_procedure(strike);

@@ -60,7 +60,7 @@ static const struct hr_striking *active_at(const struct hr_sim *sim, uint32_t in
 }
 
 /* The latest action of this kind that lasts, or NULL. */
-static const struct hr_striking *find_action(const struct hr_sim *sim, enum hr_strike strike, uint32_t node)
+static const struct hr_striking *find_action(const struct hr_sim *sim, enum hr_sim_fault_kind strike, uint32_t node)
 {
     for (uint32_t i = sim->active_count; i-- > 0;) {
         const struct hr_striking *action = active_at(sim, i);
@@ -814,7 +814,7 @@ void hr_sim_operator_turn(struct hr_sim *sim)
 
 void hr_sim_operator_begin(struct hr_sim *sim, const struct hr_striking *action)
 {
-    enum hr_strike strike = action->strike;
+    enum hr_sim_fault_kind strike = action->strike;
     bool wipes = strike == HR_STRIKE_WIPE || strike == HR_STRIKE_LATE_SEEDS || strike == HR_STRIKE_WIPE_RESHARD;
     for (uint32_t i = 0; i < sim->node_count; i++) {
         struct hr_sim_member *member = &sim->members[i];

@@ -255,7 +255,7 @@ struct hr_sim {
     struct hr_sim_hot_counter *hot_counters;      /* of each counter and region */
     uint64_t *in_blocks;                          /* see hr_bounds_query */
     struct hr_policy_checker *policy;
-    struct hr_reserved *reserved;
+    struct hr_reserved_checker *reserved;
     struct hr_central *central;
     struct hr_checker *checker;
     struct hr_bounds *bounds; /* NULL: each node is alone, and the checker knows exactly */
@@ -266,7 +266,7 @@ struct hr_sim {
     struct hr_sim_link *links;  /* as they are when nothing strikes */
     struct hr_queue queue;      /* a few for each node */
     struct hr_queue asks_later; /* HR_SIM_ASK: of these there may be thousands, so they have a queue of their own */
-    struct hr_load load;
+    struct hr_sim_load load;
     struct hr_rng rng;        /* of the clients */
     struct hr_rng routes_rng; /* which of them route */
     struct hr_routes routes;
@@ -388,7 +388,7 @@ void hr_sim_balance_audit(struct hr_sim *sim, uint32_t done);
 /* sim_ledger.c */
 HR_MUST enum hr_err hr_sim_ledger_init(struct hr_sim *sim);
 void hr_sim_ledger_deinit(struct hr_sim *sim);
-enum hr_ledger_trouble hr_sim_trouble_of(enum hr_strike strike);
+enum hr_ledger_trouble hr_sim_trouble_of(enum hr_sim_fault_kind strike);
 void hr_sim_ledger_watch(struct hr_sim *sim);
 void hr_sim_ledger_end_boot(struct hr_sim *sim, uint32_t node); /* just before it stops or crashes */
 void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node);     /* just before its store is wiped */

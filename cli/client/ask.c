@@ -34,7 +34,7 @@ struct hr_operands hr_ask_parse(int argc, char **argv, const struct hr_help *hel
     const char *folder = NULL;
     bool is_brief = help != &connection_help;
     *ret_ask = (struct hr_ask){.timeout_ms = 5000, .credentials.profile = &profile};
-    struct hr_credentials *credentials = &ret_ask->credentials;
+    struct hr_client_credentials *credentials = &ret_ask->credentials;
     const struct hr_option connection[] = {
         {"json", NULL, "print the answer as JSON", .flag = &ret_ask->json},
         {"node", "HOST:PORT",

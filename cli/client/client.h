@@ -83,7 +83,7 @@ const char *hr_profile_choose(const struct hr_profile *profile, const char *opti
  * or a profile. */
 
 /* As given on the command line; NULL: not given. */
-struct hr_credentials {
+struct hr_client_credentials {
     const char *token;
     const char *ca, *certificate, *key;
     bool tls;
@@ -91,18 +91,18 @@ struct hr_credentials {
 };
 
 /* Empty: there is none. */
-struct hr_span hr_credentials_token(const struct hr_credentials *credentials);
+struct hr_span hr_credentials_token(const struct hr_client_credentials *credentials);
 
 /* Room for a token that is one byte too long, which the node will refuse, and a NUL. */
 #define HR_CREDENTIALS_TOKEN_BYTES (HR_TOKEN_BYTES_MAX + 2)
 
 /* Sets the token, which is kept in `token`, and TLS in libheadroom's options. Returns an exit status (cmd.h). */
-HR_MUST int hr_credentials_options(const struct hr_credentials *credentials, char token[HR_CREDENTIALS_TOKEN_BYTES],
-                                   struct headroom_options *options);
+HR_MUST int hr_credentials_options(const struct hr_client_credentials *credentials,
+                                   char token[HR_CREDENTIALS_TOKEN_BYTES], struct headroom_options *options);
 
 /* The same for the load generator, which has its own connections. *ret_context is the caller's to free; NULL: TLS is
  * not wanted. */
-HR_MUST int hr_credentials_tls(const struct hr_credentials *credentials, struct hr_tls_context **ret_context);
+HR_MUST int hr_credentials_tls(const struct hr_client_credentials *credentials, struct hr_tls_context **ret_context);
 
 /* --- ask.c ---
  * Ask: what the commands that ask a node share: which node, for how long, and how to say what went wrong.
@@ -114,7 +114,7 @@ struct hr_ask {
     const char *node; /* one or several; NULL: HEADROOM_NODE, the profile's, or the default */
     uint32_t timeout_ms;
     bool json;
-    struct hr_credentials credentials;
+    struct hr_client_credentials credentials;
 };
 
 /* hr_options_parse with the command's own options, which may be NULL, and the connection options. */

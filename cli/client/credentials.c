@@ -3,7 +3,7 @@
 #include "cli/client/client.h"
 #include "node/text/cmd.h"
 
-struct hr_span hr_credentials_token(const struct hr_credentials *credentials)
+struct hr_span hr_credentials_token(const struct hr_client_credentials *credentials)
 {
     const struct hr_profile *profile = credentials->profile;
     const char *token = hr_profile_choose(profile, credentials->token, "HEADROOM_TOKEN", profile->token);
@@ -13,7 +13,7 @@ struct hr_span hr_credentials_token(const struct hr_credentials *credentials)
     return (struct hr_span){token, strcspn(token, "\r\n")}; /* from a file, it may have kept its line's end */
 }
 
-static int find_tls(const struct hr_credentials *credentials, struct headroom_options *options)
+static int find_tls(const struct hr_client_credentials *credentials, struct headroom_options *options)
 {
     const struct hr_profile *profile = credentials->profile;
     const char *flag = hr_profile_choose(profile, NULL, "HEADROOM_TLS", NULL);
@@ -32,7 +32,7 @@ static int find_tls(const struct hr_credentials *credentials, struct headroom_op
     return HR_EXIT_DONE;
 }
 
-int hr_credentials_options(const struct hr_credentials *credentials, char token[HR_CREDENTIALS_TOKEN_BYTES],
+int hr_credentials_options(const struct hr_client_credentials *credentials, char token[HR_CREDENTIALS_TOKEN_BYTES],
                            struct headroom_options *options)
 {
     struct hr_span given = hr_credentials_token(credentials);
@@ -44,7 +44,7 @@ int hr_credentials_options(const struct hr_credentials *credentials, char token[
     return find_tls(credentials, options);
 }
 
-int hr_credentials_tls(const struct hr_credentials *credentials, struct hr_tls_context **ret_context)
+int hr_credentials_tls(const struct hr_client_credentials *credentials, struct hr_tls_context **ret_context)
 {
     struct hr_problem problem;
     struct headroom_options found = {0};

@@ -24,7 +24,7 @@ static const struct hr_help help = {
 struct run {
     struct hr_client client;
     struct hr_params given; /* on the command line */
-    struct hr_usage_report report;
+    struct hr_usage_style style;
     const char *path, *attribute;
     struct hr_key_file file;
     uint64_t keys, inexact;
@@ -158,9 +158,9 @@ static void finish_key(struct run *run, const struct hr_key_row *row, const stru
     }
     const struct hr_usage_label label = label_of(&run->file, row);
     if (run->keys++ == 0) {
-        hr_usage_print_header(&run->report, &label);
+        hr_usage_print_header(&run->style, &label);
     }
-    run->inexact += !hr_usage_print(&run->report, &label, error == NULL ? result : HR_SPAN(""), error);
+    run->inexact += !hr_usage_print(&run->style, &label, error == NULL ? result : HR_SPAN(""), error);
 }
 
 static void ask_for_keys(struct run *run)
@@ -204,7 +204,7 @@ static int run_many(struct run *run)
     if (run->keys > 0) {
         hr_problem_what(&problem, "%llu of %llu keys have no exact %sfigure; their rows say why",
                         (unsigned long long)run->inexact, (unsigned long long)run->keys,
-                        run->report.accepted == HR_ACCURACY_BRIEF ? "or brief " : "");
+                        run->style.accepted == HR_ACCURACY_BRIEF ? "or brief " : "");
     }
     status = hr_cmd_fail(&problem);
     return run->keys == 0 ? status : run->is_unreachable ? HR_EXIT_UNREACHABLE : HR_EXIT_FAILED;
@@ -213,27 +213,27 @@ static int run_many(struct run *run)
 static int run_one(struct run *run)
 {
     struct hr_span result;
-    struct hr_usage_label label = {.count = run->report.format == HR_USAGE_TEXT ? 0 : run->given.attribute_count};
+    struct hr_usage_label label = {.count = run->style.format == HR_USAGE_TEXT ? 0 : run->given.attribute_count};
     int status = hr_ask_call(&run->client, HR_METHOD_USAGE, &run->given, &result);
     if (status != HR_EXIT_DONE) {
         return status;
     }
     memcpy(label.at, run->given.attributes, sizeof(label.at));
-    hr_usage_print_header(&run->report, &label);
-    return hr_usage_print(&run->report, &label, result, NULL) ? HR_EXIT_DONE : HR_EXIT_FAILED;
+    hr_usage_print_header(&run->style, &label);
+    return hr_usage_print(&run->style, &label, result, NULL) ? HR_EXIT_DONE : HR_EXIT_FAILED;
 }
 
 static bool parse_accepted(const char *text, void *to)
 {
-    struct hr_usage_report *report = to;
-    report->shows_accuracy = true;
-    report->accepted = strcmp(text, "brief") == 0 ? HR_ACCURACY_BRIEF : HR_ACCURACY_EXACT;
-    return strcmp(text, hr_accuracy_name(report->accepted)) == 0;
+    struct hr_usage_style *style = to;
+    style->shows_accuracy = true;
+    style->accepted = strcmp(text, "brief") == 0 ? HR_ACCURACY_BRIEF : HR_ACCURACY_EXACT;
+    return strcmp(text, hr_accuracy_name(style->accepted)) == 0;
 }
 
 int hr_cmd_show_usage(int argc, char **argv)
 {
-    struct run run = {.report.accepted = HR_ACCURACY_EXACT};
+    struct run run = {.style.accepted = HR_ACCURACY_EXACT};
     struct hr_ask ask;
     bool is_csv = false;
     const struct hr_option options[] = {
@@ -242,8 +242,8 @@ int hr_cmd_show_usage(int argc, char **argv)
          .min = 1},
         {"attribute", "NAME", "the attribute of a file without a header (default: the one in the quotas' keys)",
          .text = &run.attribute},
-        {"previous", NULL, "print and judge only the last period", .flag = &run.report.is_previous},
-        {"accept", "CLASS", "the worst accuracy that exits with 0: exact (default) or brief", .to = &run.report,
+        {"previous", NULL, "print and judge only the last period", .flag = &run.style.is_previous},
+        {"accept", "CLASS", "the worst accuracy that exits with 0: exact (default) or brief", .to = &run.style,
          .parse = parse_accepted, .must = "be exact or brief"},
         {"csv", NULL, "print CSV, with a row for each key and limit", .flag = &is_csv},
         {0},
@@ -255,8 +255,8 @@ int hr_cmd_show_usage(int argc, char **argv)
     if (run.attribute != NULL && (run.path == NULL || !hr_attribute_name_is_valid(hr_span_of(run.attribute)))) {
         return hr_cmd_usage("--attribute needs --keys, and must be 1 to 64 of A-Z, a-z, 0-9, _ . -");
     }
-    run.report.shows_accuracy |= run.report.is_previous;
-    run.report.format = is_csv ? HR_USAGE_CSV : ask.json ? HR_USAGE_JSON : HR_USAGE_TEXT;
+    run.style.shows_accuracy |= run.style.is_previous;
+    run.style.format = is_csv ? HR_USAGE_CSV : ask.json ? HR_USAGE_JSON : HR_USAGE_TEXT;
     int status = run.path != NULL && operands.count == 0 ? HR_EXIT_DONE : hr_ask_attributes(operands, &run.given);
     if (status == HR_EXIT_DONE) {
         status = hr_ask_open(&ask, &run.client);

@@ -29,7 +29,7 @@ static enum hr_accuracy accuracy_of(bool is_estimate, struct hr_span name)
 }
 
 /* An empty map gives a row without figures. */
-static struct row read_row(const struct hr_usage_report *report, struct hr_span map)
+static struct row read_row(const struct hr_usage_style *style, struct hr_span map)
 {
     struct row row = {.name = HR_SPAN(""), .numbers = {-1, -1, -1, -1}};
     struct hr_span used = HR_SPAN(""), previous = HR_SPAN("");
@@ -49,12 +49,12 @@ static struct row read_row(const struct hr_usage_report *report, struct hr_span 
         row.fault = "cannot decode the node's answer";
     } else if (row.numbers[USED] < 0) {
         row.fault = "unknown: no region knows the total of a strict cap";
-    } else if (report->is_previous && row.numbers[PREVIOUS] < 0) {
+    } else if (style->is_previous && row.numbers[PREVIOUS] < 0) {
         row.fault = "unknown: the limit has no keep_previous or did not keep the last period";
     }
     row.used = accuracy_of(is_estimate, used);
     row.previous = row.numbers[PREVIOUS] >= 0 ? accuracy_of(is_estimate, previous) : row.used;
-    if (report->is_previous) {
+    if (style->is_previous) {
         row.used = row.previous;
     }
     return row;
@@ -77,24 +77,24 @@ static const char *note_of(const struct row *row)
 }
 
 /* Without the column of accuracy, the note is the word that scripts of earlier releases look for. */
-static void print_csv(const struct hr_usage_report *report, const struct hr_usage_label *label, const struct row *row)
+static void print_csv(const struct hr_usage_style *style, const struct hr_usage_label *label, const struct row *row)
 {
     for (uint32_t i = 0; i <= label->count; i++) {
         hr_key_print_csv(stdout, i < label->count ? label->at[i].value : row->name);
         (void)fputc(',', stdout);
     }
-    for (int i = report->is_previous ? LIMIT : USED; i <= (report->is_previous ? PREVIOUS : RESET); i++) {
+    for (int i = style->is_previous ? LIMIT : USED; i <= (style->is_previous ? PREVIOUS : RESET); i++) {
         (void)(row->numbers[i] < 0 ? fputc(',', stdout) : printf("%" PRId64 ",", row->numbers[i]));
     }
     const bool is_estimate = row->fault == NULL && row_accuracy(row) != HR_ACCURACY_EXACT;
-    hr_key_print_csv(stdout, hr_span_of(is_estimate && !report->shows_accuracy ? "estimate" : note_of(row)));
-    if (report->shows_accuracy) {
+    hr_key_print_csv(stdout, hr_span_of(is_estimate && !style->shows_accuracy ? "estimate" : note_of(row)));
+    if (style->shows_accuracy) {
         (void)printf(",%s", row->fault == NULL ? hr_accuracy_name(row_accuracy(row)) : "");
     }
     (void)fputc('\n', stdout);
 }
 
-static void print_text(const struct hr_usage_report *report, const struct hr_usage_label *label, const struct row *row)
+static void print_text(const struct hr_usage_style *style, const struct hr_usage_label *label, const struct row *row)
 {
     char wait[HR_WAIT_TEXT_BYTES];
     for (uint32_t i = 0; i <= label->count; i++) {
@@ -105,17 +105,17 @@ static void print_text(const struct hr_usage_report *report, const struct hr_usa
         (void)puts(row->fault);
         return;
     }
-    if (!report->is_previous) {
+    if (!style->is_previous) {
         hr_wait_text(row->numbers[RESET], wait);
         (void)printf("%" PRId64 " of %" PRId64 ", ", row->numbers[USED], row->numbers[LIMIT]);
         (void)(row->numbers[RESET] == HR_NEVER_MS ? printf("never resets") : printf("resets in %s", wait));
     }
     if (row->numbers[PREVIOUS] >= 0) {
-        (void)printf("%sprevious %" PRId64, report->is_previous ? "" : ", ", row->numbers[PREVIOUS]);
+        (void)printf("%sprevious %" PRId64, style->is_previous ? "" : ", ", row->numbers[PREVIOUS]);
     }
     if (row_accuracy(row) != HR_ACCURACY_EXACT) {
         (void)printf(" (estimate, %s)", note_of(row));
-    } else if (report->shows_accuracy) {
+    } else if (style->shows_accuracy) {
         (void)fputs(" (exact)", stdout);
     }
     if (row->used != row->previous) {
@@ -140,20 +140,20 @@ static void print_json(const struct hr_usage_label *label, struct hr_span limits
     }
 }
 
-void hr_usage_print_header(const struct hr_usage_report *report, const struct hr_usage_label *label)
+void hr_usage_print_header(const struct hr_usage_style *style, const struct hr_usage_label *label)
 {
-    if (report->format != HR_USAGE_CSV) {
+    if (style->format != HR_USAGE_CSV) {
         return;
     }
     for (uint32_t i = 0; i < label->count; i++) {
         hr_key_print_csv(stdout, label->at[i].name);
         (void)fputc(',', stdout);
     }
-    (void)printf("name,%s,note%s\n", report->is_previous ? "limit,previous" : "used,limit,previous,reset_after_ms",
-                 report->shows_accuracy ? ",accuracy" : "");
+    (void)printf("name,%s,note%s\n", style->is_previous ? "limit,previous" : "used,limit,previous,reset_after_ms",
+                 style->shows_accuracy ? ",accuracy" : "");
 }
 
-bool hr_usage_print(const struct hr_usage_report *report, const struct hr_usage_label *label, struct hr_span result,
+bool hr_usage_print(const struct hr_usage_style *style, const struct hr_usage_label *label, struct hr_span result,
                     const char *error)
 {
     const struct hr_span limits = hr_pairs_find(result, HR_SPAN("limits"));
@@ -164,20 +164,20 @@ bool hr_usage_print(const struct hr_usage_report *report, const struct hr_usage_
     struct row worst = {.fault = NULL};
     for (uint32_t count = error != NULL ? 1 : rows.left; count > 0; count--) {
         struct hr_span map;
-        struct row row = read_row(report, hr_items_next(&rows, &map) ? map : HR_SPAN(""));
+        struct row row = read_row(style, hr_items_next(&rows, &map) ? map : HR_SPAN(""));
         if (error != NULL) {
             row.fault = error;
         }
         if (worst.fault == NULL && (row.fault != NULL || row_accuracy(&row) > row_accuracy(&worst))) {
             worst = row;
         }
-        if (report->format != HR_USAGE_JSON) {
-            (report->format == HR_USAGE_CSV ? print_csv : print_text)(report, label, &row);
+        if (style->format != HR_USAGE_JSON) {
+            (style->format == HR_USAGE_CSV ? print_csv : print_text)(style, label, &row);
         }
     }
-    if (report->format == HR_USAGE_JSON) {
+    if (style->format == HR_USAGE_JSON) {
         print_json(label, limits, error);
-        if (report->shows_accuracy) {
+        if (style->shows_accuracy) {
             (void)fputs(",\"note\":", stdout);
             hr_text_print_json(stdout, hr_span_of(note_of(&worst)));
             (void)(worst.fault != NULL ? printf(",\"accuracy\":null")
@@ -185,5 +185,5 @@ bool hr_usage_print(const struct hr_usage_report *report, const struct hr_usage_
         }
         (void)puts("}");
     }
-    return worst.fault == NULL && row_accuracy(&worst) <= report->accepted;
+    return worst.fault == NULL && row_accuracy(&worst) <= style->accepted;
 }

@@ -8,7 +8,7 @@
 
 enum hr_usage_format { HR_USAGE_TEXT, HR_USAGE_CSV, HR_USAGE_JSON };
 
-struct hr_usage_report {
+struct hr_usage_style {
     enum hr_usage_format format;
     bool is_previous;          /* only the closed period is printed and judged */
     bool shows_accuracy;       /* in CSV and JSON */
@@ -21,10 +21,10 @@ struct hr_usage_label {
     uint32_t count;
 };
 
-void hr_usage_print_header(const struct hr_usage_report *report, const struct hr_usage_label *label);
+void hr_usage_print_header(const struct hr_usage_style *style, const struct hr_usage_label *label);
 
 /* Prints the node's result, or `error` if that is not NULL. False: a figure is missing, or is not accepted. */
-bool hr_usage_print(const struct hr_usage_report *report, const struct hr_usage_label *label, struct hr_span result,
+bool hr_usage_print(const struct hr_usage_style *style, const struct hr_usage_label *label, struct hr_span result,
                     const char *error);
 
 #endif

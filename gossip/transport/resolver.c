@@ -15,7 +15,7 @@ struct entry {
     char host[HOST_BYTES];
     bool is_refreshing; /* its thread reads host without the lock */
     hr_ns refreshed_at; /* 0: never */
-    struct hr_resolved resolved;
+    struct hr_host_addresses resolved;
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -35,7 +35,7 @@ static int compare_addresses(const void *a, const void *b)
 }
 
 /* Blocks for as long as the system's resolver does. */
-static void query(const char *host, struct hr_resolved *resolved)
+static void query(const char *host, struct hr_host_addresses *resolved)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *infos;
@@ -55,7 +55,7 @@ static void query(const char *host, struct hr_resolved *resolved)
 static void *refresh(void *user)
 {
     struct entry *entry = user;
-    struct hr_resolved resolved = {0};
+    struct hr_host_addresses resolved = {0};
     query(entry->host, &resolved);
     (void)pthread_mutex_lock(&lock);
     if (resolved.count > 0) {
@@ -107,7 +107,7 @@ bool hr_host_is_numeric(const char *host)
     return inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1;
 }
 
-void hr_resolver_lookup(const char *host, hr_ns age_ns_max, struct hr_resolved *ret_resolved)
+void hr_resolver_lookup(const char *host, hr_ns age_ns_max, struct hr_host_addresses *ret_resolved)
 {
     ret_resolved->count = 0;
     if (hr_host_is_numeric(host)) {
@@ -127,7 +127,7 @@ void hr_resolver_lookup(const char *host, hr_ns age_ns_max, struct hr_resolved *
 
 bool hr_resolver_pick(const char *host, uint32_t attempt, char ret_address[HR_RESOLVER_ADDRESS_BYTES])
 {
-    struct hr_resolved resolved;
+    struct hr_host_addresses resolved;
     hr_resolver_lookup(host, HR_NS_PER_S, &resolved);
     if (resolved.count == 0) {
         return false;

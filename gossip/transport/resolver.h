@@ -17,7 +17,7 @@
 #define HR_RESOLVER_ADDRESS_BYTES 64 /* IPv6 with an interface name */
 
 /* Numeric addresses, sorted, so that their order does not depend on the DNS server. */
-struct hr_resolved {
+struct hr_host_addresses {
     uint32_t count;
     char addresses[HR_RESOLVER_ADDRESSES_MAX][HR_RESOLVER_ADDRESS_BYTES];
 };
@@ -26,7 +26,7 @@ bool hr_host_is_numeric(const char *host);
 
 /* The addresses known now, possibly none. Starts a refresh if the last one ended more than age_ns_max ago. A numeric
  * host resolves to itself. */
-void hr_resolver_lookup(const char *host, hr_ns age_ns_max, struct hr_resolved *ret_resolved);
+void hr_resolver_lookup(const char *host, hr_ns age_ns_max, struct hr_host_addresses *ret_resolved);
 
 /* The address for a connection attempt: successive attempts go through all of them. False: none is known yet. */
 bool hr_resolver_pick(const char *host, uint32_t attempt, char ret_address[HR_RESOLVER_ADDRESS_BYTES]);

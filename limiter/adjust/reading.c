@@ -56,7 +56,7 @@ static enum hr_accuracy accuracy_of(struct hr_limiter *limiter, const struct hr_
                                     int64_t until_s)
 {
     const struct hr_version *version = touched->version;
-    const struct hr_account *account = &limiter->budget.accounts[version->account];
+    const struct hr_budget_account *account = &limiter->budget.accounts[version->account];
     if (hr_account_has_unmarked_loss(account, touched->mode == HR_SHADOW)) {
         return HR_ACCURACY_LOSS;
     }

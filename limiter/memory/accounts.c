@@ -115,7 +115,7 @@ static uint16_t account_of(const struct hr_limiter *limiter, uint32_t limit)
 
 static struct hr_account_report report_of(const struct hr_limiter *limiter, uint16_t number, struct hr_span name)
 {
-    const struct hr_account *account = &limiter->budget.accounts[number];
+    const struct hr_budget_account *account = &limiter->budget.accounts[number];
     return (struct hr_account_report){
         .name = name,
         .counters = limiter->budget.held[HR_POOL_COUNTERS][number],
@@ -159,7 +159,7 @@ bool hr_limiter_next_overflow(struct hr_limiter *limiter, hr_ns now, uint32_t *c
 {
     for (; *cursor <= limiter->versions.limit_count + 1; ++*cursor) {
         const bool is_fallback = *cursor > limiter->versions.limit_count;
-        struct hr_account *account =
+        struct hr_budget_account *account =
             &limiter->budget.accounts[is_fallback ? HR_ACCOUNT_FALLBACK : account_of(limiter, *cursor)];
         if (account->reported != account->evicted + account->refused && now >= account->quiet_until) {
             account->reported = account->evicted + account->refused;

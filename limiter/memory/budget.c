@@ -19,15 +19,17 @@ void hr_budget_init(struct hr_budget *budget, uint32_t limits_max, struct hr_bum
     /* A deleted limit keeps its account until its counters are swept, as it does its version. */
     uint32_t count = 3 * limits_max + HR_ACCOUNT_FIRST_LIMIT;
     *budget = (struct hr_budget){.account_count = HR_ACCOUNT_FIRST_LIMIT, .account_count_max = count};
-    budget->accounts = hr_bump_take(bump, count, sizeof(struct hr_account), alignof(struct hr_account));
+    budget->accounts = hr_bump_take(bump, count, sizeof(struct hr_budget_account), alignof(struct hr_budget_account));
     for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
         budget->held[pool] = hr_bump_take(bump, count, sizeof(uint32_t), alignof(uint32_t));
     }
     if (budget->accounts != NULL) {
-        budget->accounts[HR_ACCOUNT_THROTTLE] = (struct hr_account){.retention = HR_RETAIN_HEAVY, .is_open = true};
-        budget->accounts[HR_ACCOUNT_DORMANT] = (struct hr_account){.retention = HR_RETAIN_SPARE, .is_open = true};
+        budget->accounts[HR_ACCOUNT_THROTTLE] =
+            (struct hr_budget_account){.retention = HR_RETAIN_HEAVY, .is_open = true};
+        budget->accounts[HR_ACCOUNT_DORMANT] =
+            (struct hr_budget_account){.retention = HR_RETAIN_SPARE, .is_open = true};
         budget->accounts[HR_ACCOUNT_FALLBACK] = budget->accounts[HR_ACCOUNT_RECEIPTS] =
-            (struct hr_account){.retention = HR_RETAIN_BOOKKEEPING, .is_open = true};
+            (struct hr_budget_account){.retention = HR_RETAIN_BOOKKEEPING, .is_open = true};
     }
 }
 
@@ -55,7 +57,7 @@ uint16_t hr_budget_open(struct hr_budget *budget, uint32_t *from)
 {
     while (++*from < budget->account_count_max) {
         if (is_free(budget, *from)) {
-            budget->accounts[*from] = (struct hr_account){.is_open = true};
+            budget->accounts[*from] = (struct hr_budget_account){.is_open = true};
             if (*from >= budget->account_count) {
                 budget->account_count = *from + 1;
             }
@@ -73,7 +75,7 @@ static uint32_t growth(const struct hr_budget *budget, uint32_t account, enum hr
 
 static void review(struct hr_budget *budget, uint32_t number, enum hr_pool pool, uint32_t max)
 {
-    struct hr_account *account = &budget->accounts[number];
+    struct hr_budget_account *account = &budget->accounts[number];
     uint32_t held = budget->held[pool][number];
     if (!budget->pressure[pool].is_tight) {
         account->baseline[pool] = held;
@@ -88,7 +90,7 @@ static void survey(struct hr_budget *budget, enum hr_pool pool, struct hr_pool_u
     const uint32_t *held = budget->held[pool];
     struct hr_pressure sums = {0};
     for (uint32_t i = 1; i < budget->account_count; i++) {
-        const struct hr_account *account = &budget->accounts[i];
+        const struct hr_budget_account *account = &budget->accounts[i];
         review(budget, i, pool, use.max);
         sums.spare += account->retention == HR_RETAIN_SPARE ? held[i] : 0;
         sums.evictable += account->retention == HR_RETAIN_HEAVY ? held[i] : 0;

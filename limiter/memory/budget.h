@@ -32,7 +32,7 @@ enum hr_retention {
 #define HR_ACCOUNT_RECEIPTS 4
 #define HR_ACCOUNT_FIRST_LIMIT 5
 
-struct hr_account {
+struct hr_budget_account {
     enum hr_retention retention;
     uint32_t baseline[HR_POOLS]; /* held when the pool became tight */
     bool is_flooded[HR_POOLS];
@@ -45,7 +45,7 @@ struct hr_account {
 };
 
 /* A quota in shadow admits a key that finds no room, and so loses its count. */
-static inline bool hr_account_has_unmarked_loss(const struct hr_account *account, bool is_shadow)
+static inline bool hr_account_has_unmarked_loss(const struct hr_budget_account *account, bool is_shadow)
 {
     return account->evicted > account->marked_evicted || (is_shadow && account->refused > account->marked_refused);
 }
@@ -59,7 +59,7 @@ struct hr_pressure {
 };
 
 struct hr_budget {
-    struct hr_account *accounts;
+    struct hr_budget_account *accounts;
     uint32_t *held[HR_POOLS]; /* by account */
     uint32_t account_count, account_count_max;
     uint32_t users[HR_POOLS]; /* enforced limits that draw on the pool */

@@ -142,7 +142,7 @@ bool hr_evict_one(struct hr_limiter *limiter, const struct hr_eviction *eviction
         return false;
     }
     const struct hr_version *version = hr_cell_version(limiter, sample.least);
-    struct hr_account *account = &limiter->budget.accounts[hr_cell_account(limiter, sample.least)];
+    struct hr_budget_account *account = &limiter->budget.accounts[hr_cell_account(limiter, sample.least)];
     if (sample.spent > 0 &&
         account->evicted++ == account->marked_evicted) { /* so that a crash does not hide the loss */
         limiter->history.due_s = 0;

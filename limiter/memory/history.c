@@ -134,7 +134,7 @@ static void commit_version(struct hr_limiter *limiter, struct hr_version *versio
 {
     struct history history = {0};
     if (!version->is_retired) {
-        struct hr_account *account = &limiter->budget.accounts[version->account];
+        struct hr_budget_account *account = &limiter->budget.accounts[version->account];
         history = history_of(limiter, version);
         account->marked_evicted = account->evicted;
         if (is_shadow(limiter, version)) {

@@ -30,7 +30,7 @@ static bool is_free(const struct hr_limiter *limiter, enum hr_pool pool, uint32_
     return use.used + units <= use.max;
 }
 
-static struct hr_account *account_of(const struct hr_limiter *limiter, const struct hr_version *version)
+static struct hr_budget_account *account_of(const struct hr_limiter *limiter, const struct hr_version *version)
 {
     return &limiter->budget.accounts[version->account];
 }
@@ -284,7 +284,7 @@ void hr_room_locate(struct hr_limiter *limiter, struct hr_resolved *resolved, st
 
 static void count_refusal(struct hr_limiter *limiter, const struct hr_touched *touched, enum hr_pool pool)
 {
-    struct hr_account *account = account_of(limiter, touched->version);
+    struct hr_budget_account *account = account_of(limiter, touched->version);
     account->refused++;
     account->short_of = pool;
 }

@@ -121,7 +121,7 @@ HR_APART enum hr_err hr_strict_reserve_all(struct hr_limiter *limiter, struct hr
         if (err != HR_E_FULL) {
             continue;
         }
-        struct hr_account *account = &limiter->budget.accounts[touched->version->account];
+        struct hr_budget_account *account = &limiter->budget.accounts[touched->version->account];
         account->refused++;
         account->short_of = HR_POOL_COUNTERS;
         if (touched->mode == HR_ENFORCE) {

@@ -281,7 +281,8 @@ void hr_entry_threshold(struct hr_entry_author *author, const struct hr_threshol
 
 /* --- the log's own --- */
 
-void hr_entry_loss(struct hr_entry_author *author, const struct hr_loss *loss, struct hr_wall at, struct hr_packer *out)
+void hr_entry_loss(struct hr_entry_author *author, const struct hr_audit_loss *loss, struct hr_wall at,
+                   struct hr_packer *out)
 {
     char since[HR_INSTANT_TEXT_BYTES];
     hr_entry_begin(author, HR_SPAN("lost"), at, out);

@@ -65,12 +65,12 @@ void hr_entry_change(struct hr_entry_author *author, const struct hr_change *cha
                      struct hr_packer *out);
 
 /* `count` entries are missing before this one, the first of them no older than `since`. */
-struct hr_loss {
+struct hr_audit_loss {
     const char *cause;
     uint64_t count;
     struct hr_wall since; /* 0: not known */
 };
-void hr_entry_loss(struct hr_entry_author *author, const struct hr_loss *loss, struct hr_wall at,
+void hr_entry_loss(struct hr_entry_author *author, const struct hr_audit_loss *loss, struct hr_wall at,
                    struct hr_packer *out);
 
 /* "started" or "stopped". */

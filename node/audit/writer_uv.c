@@ -38,9 +38,9 @@ struct hr_writer {
     uv_mutex_t lock; /* of all that follows, and of taking from the queues */
     bool is_stopping, is_failing;
     struct hr_wall failed_at;
-    struct hr_wall flushed_at;     /* the start of the last flush: what is dropped is no older */
-    struct hr_loss losses[CAUSES]; /* of which the log has not been told */
-    uint64_t saved_lost;           /* what the file of lost entries says */
+    struct hr_wall flushed_at;           /* the start of the last flush: what is dropped is no older */
+    struct hr_audit_loss losses[CAUSES]; /* of which the log has not been told */
+    uint64_t saved_lost;                 /* what the file of lost entries says */
     int lost_fd;
     struct hr_log_file file;
     char batch[BATCH_BYTES];
@@ -62,7 +62,7 @@ static struct hr_wall wall_of(const struct hr_writer *writer)
 
 static void note_loss(struct hr_writer *writer, enum cause cause, uint64_t count)
 {
-    struct hr_loss *loss = &writer->losses[cause];
+    struct hr_audit_loss *loss = &writer->losses[cause];
     if (loss->count == 0) {
         loss->since = writer->flushed_at;
     }

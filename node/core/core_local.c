@@ -62,7 +62,7 @@ static void serve_local(struct hr_core *core, const struct hr_call *call, const 
 }
 
 /* Repeats the remembered reply for this id. An adjustment's reply is not stored, so it is packed again. */
-static void repeat(struct hr_core *core, const struct hr_local *local, const struct hr_span *reply)
+static void repeat(struct hr_core *core, const struct hr_local_job *local, const struct hr_span *reply)
 {
     struct hr_packer out = {.at = core->answer, .room = sizeof(core->answer)};
     if (hr_hold_verb_adjusts(local->coordinator.verb)) {
@@ -75,7 +75,7 @@ static void repeat(struct hr_core *core, const struct hr_local *local, const str
 
 /* Claims the request's id, if it has one, and completes request->id. False: the request has been answered or deferred.
  */
-static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_now now,
+static bool claim(struct hr_core *core, const struct hr_local_job *local, struct hr_now now,
                   struct hr_coordinator_request *request)
 {
     struct hr_request_id *id = &request->id;
@@ -123,7 +123,7 @@ static void finish(struct hr_core *core, const struct hr_request_id *id, const s
 
 /* Handles the lack of a free coordinator. When an owner goes silent, all its requests briefly need one at once, so
  * those wait instead of failing. */
-static void refuse_or_keep(struct hr_core *core, const struct hr_local *local, struct hr_now now)
+static void refuse_or_keep(struct hr_core *core, const struct hr_local_job *local, struct hr_now now)
 {
     static const char why[] = "too many multi-node requests are in flight";
     const struct hr_touches *touches = local->coordinator.touches;
@@ -138,7 +138,7 @@ static void refuse_or_keep(struct hr_core *core, const struct hr_local *local, s
     }
 }
 
-static void coordinate(struct hr_core *core, const struct hr_local *local, struct hr_now now)
+static void coordinate(struct hr_core *core, const struct hr_local_job *local, struct hr_now now)
 {
     struct hr_coordinator_request request = local->coordinator;
     if (!claim(core, local, now, &request)) {
@@ -220,25 +220,25 @@ static void answer_coordinated(struct hr_core *core, const struct hr_coordinator
     hr_router_done(core->router, done->job, hr_packer_bytes(&out), false, core->now.steady);
 }
 
-const struct hr_known *hr_core_describe_call(const struct hr_core *core, const struct hr_call *call,
-                                             struct hr_known *known)
+const struct hr_decoded_check *hr_core_describe_call(const struct hr_core *core, const struct hr_call *call,
+                                                     struct hr_decoded_check *known)
 {
     const struct hr_prepared *counters = hr_shard_prepared(core->shard, call);
     if (counters == NULL) {
         return NULL;
     }
     const struct hr_params *params = hr_shard_params(core->shard, call);
-    *known = (struct hr_known){*counters,      params->cost,    params->id.bytes > 0, params->peek,
-                               params->detail, params->windows, params->id_ttl_ms};
+    *known = (struct hr_decoded_check){*counters,      params->cost,    params->id.bytes > 0, params->peek,
+                                       params->detail, params->windows, params->id_ttl_ms};
     return known;
 }
 
 /* Takes the next group of ready requests, parses each once, and forwards it or serves it here. False: none is ready. */
 static bool run_ready(struct hr_core *core, struct hr_now now)
 {
-    struct hr_ready ready[HR_TOGETHER_MAX];
+    struct hr_ready_request ready[HR_TOGETHER_MAX];
     struct hr_call calls[HR_TOGETHER_MAX];
-    struct hr_local local;
+    struct hr_local_job local;
     uint32_t count = hr_router_next_ready(core->router, ready, HR_TOGETHER_MAX);
     if (count == 0) {
         return false;
@@ -251,7 +251,7 @@ static bool run_ready(struct hr_core *core, struct hr_now now)
         hr_shard_prepare(core->shard, calls, count);
     }
     for (uint32_t i = 0; i < count; i++) {
-        struct hr_known known;
+        struct hr_decoded_check known;
         if (!hr_router_route(core->router, ready[i].job, hr_core_describe_call(core, &calls[i], &known), now, &local)) {
             continue;
         }

@@ -70,11 +70,11 @@ bool hr_voter_is_idle(const struct hr_voter *voter, hr_ns now)
 /* Defers a reply until the store has the vote. A repeated request does not delay it further. */
 static void owe(struct hr_voter *voter, uint8_t to, enum hr_vote_kind kind, uint64_t number)
 {
-    const struct hr_owed *owed = &voter->owed;
+    const struct hr_owed_vote *owed = &voter->owed;
     hr_assert(number == voter->ballot.promised);
     hr_assert(voter->ballot.accepted <= number);
     if (!owed->is_owed || owed->to != to || owed->kind != kind || owed->number != number) {
-        voter->owed = (struct hr_owed){true, to, kind, number, hr_save_marks_note(voter->changes, true)};
+        voter->owed = (struct hr_owed_vote){true, to, kind, number, hr_save_marks_note(voter->changes, true)};
     }
 }
 
@@ -107,7 +107,7 @@ bool hr_voter_accept(struct hr_voter *voter, uint8_t to, uint64_t number, const 
 
 bool hr_voter_reply(struct hr_voter *voter, struct hr_vote *ret_own)
 {
-    struct hr_owed *owed = &voter->owed;
+    struct hr_owed_vote *owed = &voter->owed;
     if (!owed->is_owed || owed->change > voter->changes->saved) {
         return false;
     }

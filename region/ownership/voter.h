@@ -12,7 +12,7 @@ struct hr_voter {
     const struct hr_view *view;
     struct hr_save_marks *changes;
     struct hr_grants *grants;
-    struct hr_owed { /* a reply that waits for the store */
+    struct hr_owed_vote { /* a reply that waits for the store */
         bool is_owed;
         uint8_t to; /* a node of the current map */
         enum hr_vote_kind kind;

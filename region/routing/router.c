@@ -96,7 +96,7 @@ static bool take_many(struct hr_router *router, const struct hr_asker *asker, st
 }
 
 bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
-                    const struct hr_known *known, struct hr_now now)
+                    const struct hr_decoded_check *known, struct hr_now now)
 {
     /* If clients filled every node's jobs, all calls would be dropped and the whole region would fall back. */
     if (now.steady < router->crowded_until && router->slots.count >= router->config.jobs_max / 2) {

@@ -35,7 +35,7 @@ static struct hr_anchor anchor_of(const struct hr_router *router, struct hr_chec
     return anchor;
 }
 
-struct hr_anchor hr_router_anchor(const struct hr_router *router, const struct hr_known *known, hr_ns now)
+struct hr_anchor hr_router_anchor(const struct hr_router *router, const struct hr_decoded_check *known, hr_ns now)
 {
     const struct hr_prepared *counters = &known->counters;
     if (!known->has_id || counters->generation != hr_limiter_generation(router->config.limiter)) {
@@ -45,7 +45,7 @@ struct hr_anchor hr_router_anchor(const struct hr_router *router, const struct h
 }
 
 struct hr_anchor hr_router_anchor_of_touches(const struct hr_router *router, const struct hr_job *job,
-                                             const struct hr_known *known, hr_ns now)
+                                             const struct hr_decoded_check *known, hr_ns now)
 {
     uint16_t limits[HR_TOUCHED_MAX];
     if (!known->has_id || job->method != HR_METHOD_CHECK) {

@@ -5,8 +5,8 @@
 
 /* --- blocks --- */
 
-struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct hr_known *known, uint32_t anchor,
-                                          hr_ns now)
+struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct hr_decoded_check *known,
+                                          uint32_t anchor, hr_ns now)
 {
     struct hr_hot *hot = router->config.hot;
     const struct hr_prepared *counters = &known->counters;
@@ -36,7 +36,7 @@ struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct
     return found;
 }
 
-const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct hr_known *known, hr_ns now)
+const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct hr_decoded_check *known, hr_ns now)
 {
     if (router->config.hot == NULL || router->config.hot->holder.open_count == 0) {
         return NULL;
@@ -93,13 +93,14 @@ static bool is_hot(const struct hr_router *router, const struct hr_demand_slot *
                             hr_limiter_limit(router->config.limiter, limit)->keep_previous, now);
 }
 
-static bool may_use_blocks(const struct hr_router *router, const struct hr_job *job, const struct hr_known *known)
+static bool may_use_blocks(const struct hr_router *router, const struct hr_job *job,
+                           const struct hr_decoded_check *known)
 {
     return router->config.hot != NULL && job->method == HR_METHOD_CHECK && !known->peek && known->cost > 0 &&
            hr_job_silent_member(job) == 0 && hr_hot_is_on(router->config.hot);
 }
 
-void hr_router_note_forward(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
+void hr_router_note_forward(struct hr_router *router, const struct hr_job *job, const struct hr_decoded_check *known,
                             uint32_t hot, hr_ns now)
 {
     const struct hr_prepared *counters = &known->counters;
@@ -141,8 +142,8 @@ static bool may_be_shared(const struct hr_router *router, const struct hr_limit 
            knows_terms(router);
 }
 
-void hr_router_note_coordinator(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
-                                struct hr_id128 anchor, hr_ns now)
+void hr_router_note_coordinator(struct hr_router *router, const struct hr_job *job,
+                                const struct hr_decoded_check *known, struct hr_id128 anchor, hr_ns now)
 {
     for (uint32_t i = 0; may_use_blocks(router, job, known) && i < router->touches.count; i++) {
         struct hr_holder *holder = &router->config.hot->holder;
@@ -162,7 +163,7 @@ void hr_router_note_coordinator(struct hr_router *router, const struct hr_job *j
 
 /* --- checks with terms --- */
 
-bool hr_router_is_hot_touch(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
+bool hr_router_is_hot_touch(struct hr_router *router, const struct hr_job *job, const struct hr_decoded_check *known,
                             const struct hr_touch *touch, hr_ns now)
 {
     if (!may_use_blocks(router, job, known) || !knows_terms(router)) {

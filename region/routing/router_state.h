@@ -53,13 +53,13 @@ struct hr_job {
     uint64_t origin, origin_id;             /* remote: the origin, and its id for the call */
     uint64_t target;                        /* the member that its call or answer goes to */
     struct hr_tried tried;
-    uint64_t via;            /* remote: the sender */
-    struct hr_asker asker;   /* of a client's request */
-    uint32_t gather;         /* index of its check_many; HR_ROUTER_NONE: it is no part of one */
-    uint32_t next_part;      /* of the same check_many */
-    uint32_t next, next_out; /* links of the ready or answered list, and of the outgoing list */
-    struct hr_denial denial; /* while it waits for holds */
-    struct hr_known known;   /* valid if counters.is_known */
+    uint64_t via;                  /* remote: the sender */
+    struct hr_asker asker;         /* of a client's request */
+    uint32_t gather;               /* index of its check_many; HR_ROUTER_NONE: it is no part of one */
+    uint32_t next_part;            /* of the same check_many */
+    uint32_t next, next_out;       /* links of the ready or answered list, and of the outgoing list */
+    struct hr_denial denial;       /* while it waits for holds */
+    struct hr_decoded_check known; /* valid if counters.is_known */
 };
 
 /* The member that this worker has found silent, and routes the job around; 0: none. */
@@ -160,7 +160,7 @@ void hr_gather_begin_part(struct hr_router *router, struct hr_gather *gather);
 
 /* As hr_router_anchor, for the job's counters in router->touches. Other methods than `check` have the first. */
 struct hr_anchor hr_router_anchor_of_touches(const struct hr_router *router, const struct hr_job *job,
-                                             const struct hr_known *known, hr_ns now);
+                                             const struct hr_decoded_check *known, hr_ns now);
 
 /* --- router_hot.c --- */
 
@@ -171,24 +171,24 @@ struct hr_hot_counters {
 };
 
 /* The anchor of an id is left out, because the check has to reach its owner. */
-struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct hr_known *known, uint32_t anchor,
-                                          hr_ns now);
+struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct hr_decoded_check *known,
+                                          uint32_t anchor, hr_ns now);
 
 /* These count the demand for remote counters. Blocks help a forwarded request only if all its counters are hot.
  * note_coordinator requires that router->touches are the job's. */
-void hr_router_note_forward(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
+void hr_router_note_forward(struct hr_router *router, const struct hr_job *job, const struct hr_decoded_check *known,
                             uint32_t hot, hr_ns now);
-void hr_router_note_coordinator(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
-                                struct hr_id128 anchor, hr_ns now);
+void hr_router_note_coordinator(struct hr_router *router, const struct hr_job *job,
+                                const struct hr_decoded_check *known, struct hr_id128 anchor, hr_ns now);
 
 /* As hr_hot_counters.hot, for one counter of a request that is not prepared. */
-bool hr_router_is_hot_touch(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
+bool hr_router_is_hot_touch(struct hr_router *router, const struct hr_job *job, const struct hr_decoded_check *known,
                             const struct hr_touch *touch, hr_ns now);
 
 /* --- router_route.c --- */
 
 /* Forwards the job at once if `known` (which may be NULL) shows that it is remote, and else makes it ready. */
-void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns deadline,
+void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_decoded_check *known, hr_ns deadline,
                   struct hr_now now);
 
 /* Defers a request for a moving partition. It waits without a deadline at the node that the client asked, which is the
@@ -196,7 +196,7 @@ void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_
 void hr_job_defer_for_move(struct hr_router *router, struct hr_job *job, hr_ns now);
 
 /* How long to wait for an owner's answer to this request. `known` may be NULL. */
-hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_known *known);
+hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_decoded_check *known);
 
 /* The time since the job's first deadline. */
 hr_ns hr_job_overdue(const struct hr_job *job, hr_ns now);

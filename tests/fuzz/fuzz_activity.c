@@ -32,16 +32,16 @@ static void pack_status(void *user, struct hr_packer *out)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
-    static struct hr_history history;
+    static struct hr_activity_history history;
     static struct hr_exchange exchange;
     struct hr_member all[] = {{.id = 1}, {.id = 2, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL)}};
     const struct hr_members members = {.all = all, .count = 2};
-    const struct hr_sample *sample;
+    const struct hr_activity_sample *sample;
     uint64_t cursor = 0;
     history.first = history.next = 0;
     memset(&exchange, 0, sizeof(exchange));
     exchange.config = (struct hr_exchange_config){&members, &history, 1, send_message, pack_status, NULL};
-    (void)hr_history_add(&history, &(struct hr_sample){1, 0, HR_SPAN("\x90")});
+    (void)hr_history_add(&history, &(struct hr_activity_sample){1, 0, HR_SPAN("\x90")});
 
     hr_exchange_watch(&exchange, 0);
     hr_exchange_tick(&exchange, 0);

@@ -293,7 +293,7 @@ static void throttle(struct sim_node *node, const struct hr_params *params, stru
     assert_int_equal(err, HR_OK);
 }
 
-static void serve(struct sim_node *node, const struct hr_local *local)
+static void serve(struct sim_node *node, const struct hr_local_job *local)
 {
     static struct hr_params params;
     static struct hr_decision decision;
@@ -334,7 +334,7 @@ static void serve(struct sim_node *node, const struct hr_local *local)
     hr_router_done(node->router, local->job, hr_packer_bytes(&out), false, node->sim->now.steady);
 }
 
-static void coordinator(struct sim_node *node, const struct hr_local *local)
+static void coordinator(struct sim_node *node, const struct hr_local_job *local)
 {
     if (hr_holds_coordinate(node->holds, &local->coordinator, node->sim->now) != HR_OK) {
         hr_router_fail(node->router, local->job, HR_CODE_RESOURCE_EXHAUSTED, "too many");
@@ -404,9 +404,9 @@ static void note_answer(struct sim *sim, const struct hr_asker *asker, struct hr
 }
 
 /* Every other check is read beforehand: either way must come to the same. */
-static const struct hr_known *prepare(struct sim_node *node, enum hr_method method, struct hr_span bytes)
+static const struct hr_decoded_check *prepare(struct sim_node *node, enum hr_method method, struct hr_span bytes)
 {
-    static struct hr_known known;
+    static struct hr_decoded_check known;
     static struct hr_params params;
     struct hr_fault fault;
     if (method != HR_METHOD_CHECK || hr_rng_chance(&node->sim->rng, 1, 2)) {
@@ -426,11 +426,12 @@ static const struct hr_known *prepare(struct sim_node *node, enum hr_method meth
 /* Sends some requests. False: there are none. */
 static bool go_on(struct sim_node *node)
 {
-    struct hr_ready ready[3];
-    struct hr_local local;
+    struct hr_ready_request ready[3];
+    struct hr_local_job local;
     uint32_t count = hr_router_next_ready(node->router, ready, sizeof(ready) / sizeof(ready[0]));
     for (uint32_t i = 0; i < count; i++) {
-        const struct hr_known *known = ready[i].is_known ? NULL : prepare(node, ready[i].method, ready[i].params);
+        const struct hr_decoded_check *known =
+            ready[i].is_known ? NULL : prepare(node, ready[i].method, ready[i].params);
         if (!hr_router_route(node->router, ready[i].job, known, node->sim->now, &local)) {
             continue;
         }
@@ -493,7 +494,7 @@ static uint32_t ask(struct sim *sim, uint32_t node, enum hr_method method, struc
     const struct hr_asker asker = {1, number, method};
     /* Also what could be decided at once goes this way, for all ways must come to the same. */
     (void)hr_router_is_here(sim->nodes[node].router, method, params, false, sim->now);
-    const struct hr_known *known = prepare(&sim->nodes[node], method, params);
+    const struct hr_decoded_check *known = prepare(&sim->nodes[node], method, params);
     assert_true(hr_router_take(sim->nodes[node].router, &asker, params, known, sim->now));
     set_time(sim, sim->now.steady + sim->stall_ns);
     sim->stall_ns = 0;

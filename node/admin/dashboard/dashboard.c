@@ -20,7 +20,7 @@ struct hr_dashboard {
     hr_ns record_at;
     struct hr_member lone_member; /* this node, if it is not in a cluster */
     struct hr_members lone_members;
-    struct hr_history history;
+    struct hr_activity_history history;
     struct hr_exchange exchange;
 };
 
@@ -105,7 +105,7 @@ void hr_dashboard_free(struct hr_dashboard *dashboard)
 static void record(struct hr_dashboard *dashboard, hr_ns now)
 {
     const struct hr_members *members = dashboard->exchange.config.members;
-    struct hr_sample sample = {.node = members->all[members->self].id, .ended_at = now};
+    struct hr_activity_sample sample = {.node = members->all[members->self].id, .ended_at = now};
     if (hr_sample_recorder_take(dashboard->recorder, now, &sample.body)) {
         (void)hr_history_add(&dashboard->history, &sample); /* a sample that is lost shows as a gap */
     }
@@ -184,7 +184,7 @@ static uint32_t pack_samples(const struct hr_dashboard *dashboard, uint64_t *cur
     const struct hr_members *members = dashboard->exchange.config.members;
     size_t end = out->wanted + SAMPLES_BYTES_MAX;
     uint32_t count = 0;
-    const struct hr_sample *sample;
+    const struct hr_activity_sample *sample;
     while (out->wanted < end && (sample = hr_history_next(&dashboard->history, cursor)) != NULL) {
         uint32_t member = hr_members_find(members, sample->node);
         hr_pack_array(out, 3);

@@ -146,28 +146,28 @@ void hr_counts_clear(struct hr_counts *counts);
 #define HR_HISTORY_BYTES_MAX (32U << 20)
 
 /* What one node decided during one interval. */
-struct hr_sample {
+struct hr_activity_sample {
     uint64_t node;       /* its member id */
     hr_ns ended_at;      /* by this node's steady clock, so the nodes' wall clocks need not agree */
     struct hr_span body; /* one MessagePack value (recorder.c) */
 };
 
-struct hr_history {
+struct hr_activity_history {
     uint64_t first, next; /* the serial numbers of the oldest sample, and of the one to come */
     size_t bytes;
-    struct hr_sample *ring[HR_HISTORY_SAMPLES_MAX];
+    struct hr_activity_sample *ring[HR_HISTORY_SAMPLES_MAX];
 };
 
-void hr_history_deinit(struct hr_history *history);
+void hr_history_deinit(struct hr_activity_history *history);
 
 /* Copies the sample. False: it exceeds HR_SAMPLE_BYTES_MAX, or there is no memory. */
-bool hr_history_add(struct hr_history *history, const struct hr_sample *sample);
+bool hr_history_add(struct hr_activity_history *history, const struct hr_activity_sample *sample);
 
-void hr_history_expire(struct hr_history *history, hr_ns now);
+void hr_history_expire(struct hr_activity_history *history, hr_ns now);
 
 /* The first sample from *cursor on; the cursor then points past it. NULL: there is none, and the cursor is at the end.
  * Borrowed until the history changes. */
-const struct hr_sample *hr_history_next(const struct hr_history *history, uint64_t *cursor);
+const struct hr_activity_sample *hr_history_next(const struct hr_activity_history *history, uint64_t *cursor);
 
 /* --- overview.c ---
  * Overview: what the dashboard shows besides samples, as MessagePack. No attribute value is part of it, not even one

@@ -101,7 +101,7 @@ static uint32_t pack_samples(const struct hr_exchange *exchange, uint64_t *curso
     const struct hr_members *members = exchange->config.members;
     size_t end = out->wanted + HR_EXCHANGE_SAMPLES_BYTES_MAX;
     uint32_t count = 0;
-    const struct hr_sample *sample;
+    const struct hr_activity_sample *sample;
     while ((sample = hr_history_next(exchange->config.history, cursor)) != NULL) {
         if (sample->node != members->all[members->self].id) {
             continue;
@@ -134,7 +134,7 @@ static void respond(struct hr_exchange *exchange, uint64_t to, struct head reque
 
 /* --- taking a response --- */
 
-static bool read_sample(struct hr_unpacker *in, hr_ns now, struct hr_sample *sample)
+static bool read_sample(struct hr_unpacker *in, hr_ns now, struct hr_activity_sample *sample)
 {
     uint32_t fields = 0;
     uint64_t age_ms = 0;
@@ -155,7 +155,7 @@ static bool read_response(struct hr_unpacker *in, struct response *response)
     }
     response->samples = *in;
     for (uint32_t i = 0; i < response->sample_count; i++) {
-        if (!read_sample(in, 0, &(struct hr_sample){0})) {
+        if (!read_sample(in, 0, &(struct hr_activity_sample){0})) {
             return false;
         }
     }
@@ -176,7 +176,7 @@ static void take_response(struct hr_exchange *exchange, struct hr_exchange_peer 
                           struct hr_unpacker *in, hr_ns now)
 {
     struct response response;
-    struct hr_sample sample = {.node = peer->id};
+    struct hr_activity_sample sample = {.node = peer->id};
     if (head.cursor != (head.run == peer->run ? peer->cursor : 0) || !read_response(in, &response)) {
         return;
     }

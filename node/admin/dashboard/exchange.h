@@ -25,7 +25,7 @@
 
 struct hr_exchange_config {
     const struct hr_members *members;
-    struct hr_history *history;
+    struct hr_activity_history *history;
     uint64_t run;
     void (*send)(void *user, uint64_t to, struct hr_span message);
     void (*pack_status)(void *user, struct hr_packer *out); /* one value of up to HR_EXCHANGE_STATUS_BYTES_MAX */

@@ -3,29 +3,29 @@
 
 #include "node/admin/dashboard/dashboard.h"
 
-static const struct hr_sample *sample_at(const struct hr_history *history, uint64_t serial)
+static const struct hr_activity_sample *sample_at(const struct hr_activity_history *history, uint64_t serial)
 {
     return history->ring[serial % HR_HISTORY_SAMPLES_MAX];
 }
 
-static void drop_oldest(struct hr_history *history)
+static void drop_oldest(struct hr_activity_history *history)
 {
-    struct hr_sample *oldest = history->ring[history->first++ % HR_HISTORY_SAMPLES_MAX];
+    struct hr_activity_sample *oldest = history->ring[history->first++ % HR_HISTORY_SAMPLES_MAX];
     history->bytes -= oldest->body.bytes;
     free(oldest);
 }
 
-void hr_history_deinit(struct hr_history *history)
+void hr_history_deinit(struct hr_activity_history *history)
 {
     while (history->first < history->next) {
         drop_oldest(history);
     }
 }
 
-bool hr_history_add(struct hr_history *history, const struct hr_sample *sample)
+bool hr_history_add(struct hr_activity_history *history, const struct hr_activity_sample *sample)
 {
     size_t bytes = sample->body.bytes;
-    struct hr_sample *copy = bytes <= HR_SAMPLE_BYTES_MAX ? malloc(sizeof(*copy) + bytes) : NULL;
+    struct hr_activity_sample *copy = bytes <= HR_SAMPLE_BYTES_MAX ? malloc(sizeof(*copy) + bytes) : NULL;
     if (copy == NULL) {
         return false;
     }
@@ -39,14 +39,14 @@ bool hr_history_add(struct hr_history *history, const struct hr_sample *sample)
     return true;
 }
 
-void hr_history_expire(struct hr_history *history, hr_ns now)
+void hr_history_expire(struct hr_activity_history *history, hr_ns now)
 {
     while (history->first < history->next && now - sample_at(history, history->first)->ended_at > HR_HISTORY_NS) {
         drop_oldest(history);
     }
 }
 
-const struct hr_sample *hr_history_next(const struct hr_history *history, uint64_t *cursor)
+const struct hr_activity_sample *hr_history_next(const struct hr_activity_history *history, uint64_t *cursor)
 {
     if (*cursor < history->first) {
         *cursor = history->first;

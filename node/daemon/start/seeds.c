@@ -16,7 +16,8 @@
 #define OWN_NAME_ADDRESS "127.0.1.1"
 
 /* Call when `seeds` has only the first entry's addresses. Several of one family may be several nodes. */
-static void note_first(struct hr_seeds *seeds, const struct hr_node_config *config, const struct hr_resolved *resolved)
+static void note_first(struct hr_seeds *seeds, const struct hr_node_config *config,
+                       const struct hr_host_addresses *resolved)
 {
     const struct hr_address *first = &config->joins[0];
     if (seeds->count == 2 && (strchr(seeds->urls[0], '[') == NULL) != (strchr(seeds->urls[1], '[') == NULL)) {
@@ -30,7 +31,7 @@ static bool resolve(struct hr_seeds *seeds, const struct hr_node_config *config,
 {
     for (uint32_t i = 0; i < config->join_count; i++) {
         struct hr_address address = config->joins[i];
-        struct hr_resolved resolved;
+        struct hr_host_addresses resolved;
         uint32_t room = (HR_SWIM_SEEDS_MAX - seeds->count) / (config->join_count - i); /* no name crowds out another */
         if (!hr_self_gossip_url(config, &address, seeds->urls[seeds->count])) {
             return false;

@@ -103,7 +103,7 @@ bool hr_cover_recalls_reserve(const struct hr_cover *cover)
  * than its new share waits for the others to pay that debt, unless they have nothing left, as after the total was
  * lowered below the usage. One that recalls its reserve waits unless the others have no more than their own
  * reserves. */
-bool hr_cover_is_down(const struct hr_cover *cover, const struct hr_cover_window *window)
+bool hr_cover_has_lowered_share(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
     int64_t gain = hr_cover_gain(cover, window, cover->self), rights = hr_cover_rights(cover, window);
     int64_t reserve = hr_mul_div(base_share_of(cover, window, cover->self), cover->rule->reserve_permille, 1000);
@@ -373,7 +373,7 @@ static bool take_rows(const struct hr_cover *cover, struct hr_cover_window *wind
 /* Adopts the new epoch in this window once all members of both epochs have lowered their shares in it. */
 static void adopt_in_window(const struct hr_cover *cover, struct hr_cover_window *window)
 {
-    bool is_down = hr_cover_is_down(cover, window);
+    bool is_down = hr_cover_has_lowered_share(cover, window);
     for (uint32_t k = 0; k < cover->rule->count && is_down; k++) {
         is_down = !hr_cover_is_member(cover, k) || window->rows[k].low >= cover->epoch;
     }
@@ -652,7 +652,7 @@ bool hr_cover_is_low(const struct hr_cover *cover)
     for (uint32_t i = 0; i < HR_COVER_WINDOWS; i++) {
         const struct hr_cover_window *window = &cover->windows[i];
         bool is_to_come = window->label != HR_COVER_NO_LABEL && window->label >= cover->when.label;
-        if (is_to_come && !hr_cover_is_down(cover, window)) {
+        if (is_to_come && !hr_cover_has_lowered_share(cover, window)) {
             return false;
         }
     }

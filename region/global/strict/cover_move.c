@@ -445,7 +445,7 @@ static int64_t spare_to_report(const struct hr_cover *cover, const struct hr_cov
     if (window->epoch_done == cover->epoch) {
         return spare;
     }
-    if (!hr_cover_is_down(cover, window)) {
+    if (!hr_cover_has_lowered_share(cover, window)) {
         return hr_cover_recalls_reserve(cover) ? spare : left;
     }
     for (uint32_t k = 0; k < cover->rule->count && left == 0; k++) {
@@ -461,7 +461,7 @@ static void fill(const struct hr_cover *cover, const struct hr_cover_window *win
     hr_assert(row->received <= row->out_durable);
     hr_assert(row->out_durable <= row->out);
     bool is_over = window->label < cover->when.label;
-    bool is_low = hr_cover_is_down(cover, window);
+    bool is_low = hr_cover_has_lowered_share(cover, window);
     bool is_written_off = (cover->stopped >> to & 1) != 0; /* out_base then has more than was sent */
     bool lacks_low = cover->is_adopted_by_all && window->epoch_done != cover->epoch && row->low < cover->epoch &&
                      hr_cover_is_member(cover, to); /* the peer may have demoted the counter */

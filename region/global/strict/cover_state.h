@@ -35,7 +35,7 @@ bool hr_cover_recalls_reserve(const struct hr_cover *cover);
 
 /* True if the region has lowered to the base share in force. Spending from its own reserve does not count against
  * it. */
-bool hr_cover_is_down(const struct hr_cover *cover, const struct hr_cover_window *window);
+bool hr_cover_has_lowered_share(const struct hr_cover *cover, const struct hr_cover_window *window);
 int64_t hr_cover_spare(const struct hr_cover *cover, const struct hr_cover_window *window);
 
 /* Reads the escrow's usage and sets its permission. */

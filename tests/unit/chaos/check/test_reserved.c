@@ -14,7 +14,7 @@
 static struct hr_limits_file *limits;
 static struct hr_key_space *space;
 static struct hr_checker *checker;
-static struct hr_reserved *reserved;
+static struct hr_reserved_checker *reserved;
 static struct hr_bounds_query query;
 
 static int set_up(void **state)

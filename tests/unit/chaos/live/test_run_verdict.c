@@ -42,7 +42,7 @@ static int set_up(void **state)
     run.scenario.lasts = 10 * HR_NS_PER_S;
     run.scenario.fault_count = 1;
     run.scenario.faults[0] =
-        (struct hr_fault_plan){.at = 2 * HR_NS_PER_S, .lasts = 3 * HR_NS_PER_S, .deed = HR_DEED_CUT};
+        (struct hr_fault_plan){.at = 2 * HR_NS_PER_S, .lasts = 3 * HR_NS_PER_S, .deed = HR_LIVE_FAULT_CUT};
     run.strike_count = hr_scenario_strikes(&run.scenario, run.strikes);
     run.struck[0].node = NODES;
     return hr_local_plan_init(&run.local.plan, "eu,us", 2, &problem) ? 0 : -1;
@@ -106,7 +106,7 @@ static void an_answer_that_comes_late_is_within_a_longer_time(void **state)
 static void a_kill_may_have_forgotten_what_its_region_admitted_just_before(void **state)
 {
     (void)state;
-    run.scenario.faults[0].deed = HR_DEED_KILL;
+    run.scenario.faults[0].deed = HR_LIVE_FAULT_KILL;
     run.struck[0].node = 2; /* of us */
     run.struck[0].at = 2050 * HR_NS_PER_MS;
     slots[0][19].admitted = 1000; /* of the other region: not forgotten */
@@ -130,7 +130,7 @@ static void a_clock_that_jumps_ahead_mints_its_jump_but_no_more_than_the_burst(v
         {0, 3600000, "1052"},
     };
     (void)state;
-    run.scenario.faults[0].deed = HR_DEED_CLOCK;
+    run.scenario.faults[0].deed = HR_LIVE_FAULT_CLOCK;
     run.struck[0].node = 0;
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         run.scenario.faults[0].steady_ms = rows[i].steady_ms;
@@ -146,10 +146,10 @@ static void no_interval_admits_more_than_its_refill_and_the_burst(void **state)
 {
     static const struct {
         uint32_t due, answered, most;
-        enum hr_deed deed; /* at 2 s; a clock jumps by 0.3 s */
+        enum hr_live_fault_kind deed; /* at 2 s; a clock jumps by 0.3 s */
     } rows[] = {
-        {70, 70, 62, HR_DEED_CUT},   {60, 70, 162, HR_DEED_CUT}, {21, 21, 92, HR_DEED_CLOCK},
-        {70, 70, 62, HR_DEED_CLOCK}, {0, 0, 62, HR_DEED_CLOCK},
+        {70, 70, 62, HR_LIVE_FAULT_CUT},   {60, 70, 162, HR_LIVE_FAULT_CUT}, {21, 21, 92, HR_LIVE_FAULT_CLOCK},
+        {70, 70, 62, HR_LIVE_FAULT_CLOCK}, {0, 0, 62, HR_LIVE_FAULT_CLOCK},
     };
     (void)state;
     run.scenario.faults[0].steady_ms = 300;
@@ -171,13 +171,15 @@ static void no_interval_admits_more_than_its_refill_and_the_burst(void **state)
 static void a_ledger_forgets_no_more_than_its_durability_allows(void **state)
 {
     static const struct {
-        enum hr_journal ledger;
-        enum hr_deed first, second;
+        enum hr_scenario_ledger ledger;
+        enum hr_live_fault_kind first, second;
         uint64_t may_forget;
     } rows[] = {
-        {HR_JOURNAL_RESERVED, HR_DEED_SLOW, HR_DEED_KILL, 0},  {HR_JOURNAL_PERIODIC, HR_DEED_STOP, HR_DEED_FILL, 0},
-        {HR_JOURNAL_PERIODIC, HR_DEED_STOP, HR_DEED_KILL, 4},  {HR_JOURNAL_PERIODIC, HR_DEED_PAUSE, HR_DEED_KILL, 8},
-        {HR_JOURNAL_PERIODIC, HR_DEED_FILL, HR_DEED_STOP, 24},
+        {HR_SCENARIO_LEDGER_RESERVED, HR_LIVE_FAULT_SLOW, HR_LIVE_FAULT_KILL, 0},
+        {HR_SCENARIO_LEDGER_PERIODIC, HR_LIVE_FAULT_STOP, HR_LIVE_FAULT_FILL, 0},
+        {HR_SCENARIO_LEDGER_PERIODIC, HR_LIVE_FAULT_STOP, HR_LIVE_FAULT_KILL, 4},
+        {HR_SCENARIO_LEDGER_PERIODIC, HR_LIVE_FAULT_PAUSE, HR_LIVE_FAULT_KILL, 8},
+        {HR_SCENARIO_LEDGER_PERIODIC, HR_LIVE_FAULT_FILL, HR_LIVE_FAULT_STOP, 24},
     };
     (void)state;
     run.scenario.faults[run.scenario.fault_count++].at = run.struck[2].at = 4 * HR_NS_PER_S;

@@ -66,7 +66,7 @@ static void a_text_is_read_in_full(void **state)
     assert_int_equal(scenario.answers_ppm, 999000);
     assert_int_equal(scenario.heals, 10 * HR_NS_PER_S);
     assert_int_equal(scenario.fault_count, 4);
-    assert_int_equal(scenario.faults[0].deed, HR_DEED_DEAF);
+    assert_int_equal(scenario.faults[0].deed, HR_LIVE_FAULT_DEAF);
     assert_string_equal(scenario.faults[0].subject, "b");
     assert_string_equal(scenario.faults[1].subject, "1s");
     assert_int_equal(scenario.faults[2].steady_ms, -5000);

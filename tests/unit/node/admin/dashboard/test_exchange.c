@@ -28,7 +28,7 @@ struct message {
 static struct {
     struct hr_member all[NODES];
     struct hr_members members[NODES];
-    struct hr_history histories[NODES];
+    struct hr_activity_history histories[NODES];
     struct hr_exchange exchanges[NODES];
     struct message messages[MESSAGES_MAX];
     uint32_t message_count;
@@ -81,7 +81,8 @@ static void record(uint32_t holder, uint32_t of, uint8_t mark, hr_ns now)
     struct hr_packer out = {body, sizeof(body), 0};
     text[SAMPLE_BYTES - 1] = (char)mark;
     hr_pack_bin(&out, (struct hr_span){text, sizeof(text)});
-    assert_true(hr_history_add(&net.histories[holder], &(struct hr_sample){of + 1, now, hr_packer_bytes(&out)}));
+    assert_true(
+        hr_history_add(&net.histories[holder], &(struct hr_activity_sample){of + 1, now, hr_packer_bytes(&out)}));
 }
 
 static void deliver(uint32_t index, hr_ns now)
@@ -110,7 +111,7 @@ static void assert_marks(uint32_t count)
 {
     uint64_t cursor = 0;
     for (uint32_t mark = 0; mark < count; mark++) {
-        const struct hr_sample *sample = hr_history_next(&net.histories[ASKER], &cursor);
+        const struct hr_activity_sample *sample = hr_history_next(&net.histories[ASKER], &cursor);
         assert_non_null(sample);
         assert_int_equal((uint8_t)sample->body.at[sample->body.bytes - 1], mark);
     }
@@ -184,13 +185,13 @@ static void nothing_is_sent_unwatched_or_to_other_regions(void **state)
 static void a_history_is_bounded_by_size_count_and_age(void **state)
 {
     (void)state;
-    struct hr_history *history = &net.histories[ASKER];
+    struct hr_activity_history *history = &net.histories[ASKER];
     for (uint32_t i = 0; i < HR_HISTORY_BYTES_MAX / SAMPLE_BYTES + 10; i++) {
         record(ASKER, ASKER, 0, 0);
     }
     assert_in_range(history->bytes, HR_HISTORY_BYTES_MAX - 2 * SAMPLE_BYTES, HR_HISTORY_BYTES_MAX);
     for (hr_ns at = 0; at <= HR_HISTORY_SAMPLES_MAX; at++) {
-        assert_true(hr_history_add(history, &(struct hr_sample){1, at, HR_SPAN("1")}));
+        assert_true(hr_history_add(history, &(struct hr_activity_sample){1, at, HR_SPAN("1")}));
     }
     assert_int_equal(history->bytes, HR_HISTORY_SAMPLES_MAX);
     hr_history_expire(history, HR_HISTORY_NS + HR_HISTORY_SAMPLES_MAX);
