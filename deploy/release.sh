@@ -1,7 +1,7 @@
 #!/bin/sh
 # release.sh [FOLDER]: writes the files of a release into FOLDER (build/dist), which must be new or empty: the tarball
-# and the Debian package of the static programs, the Python wheel, the npm tarball, the Helm chart, and SHA256SUMS.
-# It installs missing packages. It needs pip, npm and helm, and publishes nothing.
+# and the Debian package of the static programs, the Python wheel, the npm tarball, the jar, the Helm chart, and
+# SHA256SUMS. It installs missing packages. It needs pip, npm and helm, and publishes nothing.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
 
@@ -30,26 +30,32 @@ version=$(sed -n 's/^project(headroom VERSION \([0-9.]*\) .*/\1/p' CMakeLists.tx
 for file in clients/python/pyproject.toml clients/node/package.json deploy/helm/headroom/Chart.yaml; do
     grep -Eq "^ *\"?version\"?( =|:) \"?$version\"?,?\$" $file || fail "$file does not have the version $version"
 done
+grep -qxF "  <version>$version</version>" clients/java/pom.xml ||
+    fail "clients/java/pom.xml does not have the version $version"
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/files"
 
-echo "[1/4] the tarball and the package of $version"
-sh deploy/install-packages.sh build package
+echo "[1/5] the tarball and the package of $version"
+sh deploy/install-packages.sh build package java
 bash tests/quiet.sh cmake --preset static
 bash tests/quiet.sh --progress cmake --build --preset static --target tarball
 bash tests/quiet.sh cmake --build --preset static --target deb
 cp build/static/headroom-*.tar.gz* build/static/headroom_*.deb "$work/files"
 
-echo '[2/4] the wheel'
+echo '[2/5] the wheel'
 python3 -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$work/files" ./clients/python
 
-echo '[3/4] the npm tarball'
+echo '[3/5] the npm tarball'
 tar -c -C clients --exclude node_modules --exclude dist node | tar -x -C "$work"
 (cd "$work/node" && npm ci --loglevel error --no-audit --no-fund && npm pack --silent --pack-destination ../files)
 
-echo '[4/4] the chart'
+echo '[4/5] the jar'
+mvn --batch-mode --quiet --file clients/java/pom.xml -Dheadroom.target="$work/java" -Dmaven.test.skip package
+cp "$work/java/headroom-client-$version.jar" "$work/files"
+
+echo '[5/5] the chart'
 helm package deploy/helm/headroom --destination "$work/files" >/dev/null
 
 (cd "$work/files" && sha256sum -- *) >"$work/SHA256SUMS"

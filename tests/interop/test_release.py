@@ -66,13 +66,16 @@ class Release(unittest.TestCase):
         version = self.tarball.name.split("-")[1]
         self.assertEqual(sorted(re.sub(r"-linux-\w+|(-\d{8}.*)?_[a-z0-9]+(?=\.deb)|: OK", "", line)
                                 for line in checked.replace(version, "V").splitlines()),
-                         ["headroom-V.tar.gz", "headroom-V.tar.gz.sha256", "headroom-V.tgz", "headroom-client-V.tgz",
-                          "headroom_V.deb", "headroom_client-V-py3-none-any.whl"])
+                         ["headroom-V.tar.gz", "headroom-V.tar.gz.sha256", "headroom-V.tgz", "headroom-client-V.jar",
+                          "headroom-client-V.tgz", "headroom_V.deb", "headroom_client-V-py3-none-any.whl"])
         for name, member in ("headroom-client", "package/dist/index.js"), ("headroom", "headroom/values.yaml"):
             with tarfile.open(self.files / f"{name}-{version}.tgz") as archive:
                 self.assertIn(member, archive.getnames())
         with zipfile.ZipFile(next(self.files.glob("*.whl"))) as wheel:
             self.assertIn("headroom_client/__init__.py", wheel.namelist())
+        with zipfile.ZipFile(self.files / f"headroom-client-{version}.jar") as jar:
+            self.assertIn("headroom/HeadroomClient.class", jar.namelist())
+            self.assertIn(f"Implementation-Version: {version}", jar.read("META-INF/MANIFEST.MF").decode().splitlines())
         installed = self.empty_root("files") / "usr/local"
         self.assertIn("./lib/systemd/system/headroomd.service: OK",
                       machines.run(["sha256sum", "--check", "share/headroom/SHA256SUMS"], cwd=installed))

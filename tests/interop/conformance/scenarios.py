@@ -11,8 +11,10 @@ import relay
 import suite
 
 until = suite.cluster.until
-CLIENTS = {"python-sync": "python", "python-asyncio": "python", "c": "c", "go": "go", "node": "node"}
-IN_C = {None, "check", "charge", "refund", "report"}
+CLIENTS = {"python-sync": "python", "python-asyncio": "python", "c": "c", "go": "go", "node": "node", "java": "java"}
+# A scenario that needs what a client leaves out is skipped for that client.
+LEFT_OUT = {"c": ("the C agent has no", {"lease", "wait", "waiters", "reserve", "throttle", "flood", "events"}),
+            "java": ("the Java client leaves out", {"direct routing", "wait", "waiters", "reserve", "throttle"})}
 SECURED = "auth: {tokens_file: tokens}\ntls: {rpc: {certificate: node.pem, key: node.key}}\n"
 
 
@@ -29,6 +31,10 @@ def start_region(stack, kind):
     node = region.nodes[0].start()
     until("the node is ready", lambda: suite.gateway.is_ready(node))
     return region
+
+
+def needs(steps):
+    return {"direct routing" if step == {"forwards": False} else step.get("call") for step in steps}
 
 
 def contains(output, expected):
@@ -148,8 +154,7 @@ class Scenarios(unittest.TestCase):
         cls.region = start_region(cls.enterClassContext(contextlib.ExitStack()), cls.REGION)
 
     def play(self, steps):
-        calls = {step.get("call") for step in steps}
-        everyone = playing = [Player(name, self.region) for name in self.names if name != "c" or calls <= IN_C]
+        everyone = playing = [Player(name, self.region) for name in self.names if not self.skips(name, steps)]
         try:
             for step in steps:
                 if step.keys() & {"kill", "start", "pause", "resume"}:
@@ -158,6 +163,16 @@ class Scenarios(unittest.TestCase):
                     playing = self.each(playing, lambda player, step=step: player.take(step))
         finally:
             self.each(everyone, lambda player: player.stack.close())
+
+    def skips(self, name, steps):
+        """Counts the scenario as skipped if the client cannot play it."""
+        why, features = LEFT_OUT.get(name, ("", set()))
+        if missing := needs(steps) & features:
+            reason = f"{why} {' and '.join(sorted(missing))}"
+            print(f"\nskipped: {self.id().rpartition('.')[2]}: {reason}", flush=True)
+            with self.subTest(name):
+                self.skipTest(reason)
+        return bool(missing)
 
     def each(self, players, function):
         """Returns the players that have not failed."""

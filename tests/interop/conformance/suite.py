@@ -23,7 +23,7 @@ import programs
 
 ROOT = INTEROP.parent.parent
 DATA = ROOT / "clients" / "conformance"
-TOOLS = {"go": "go", "node": "npm", "python": "python3"}
+TOOLS = {"go": "go", "java": "mvn", "node": "npm", "python": "python3"}
 PATIENT_MS = 30000
 ANSWER_S_MAX = 90
 
@@ -99,7 +99,7 @@ def digest(*folders):
     total = hashlib.sha256()
     for top in folders:
         for folder, subfolders, files in os.walk(top):
-            subfolders[:] = sorted(set(subfolders) - {"node_modules", "__pycache__"})
+            subfolders[:] = sorted(set(subfolders) - {"node_modules", "__pycache__", "target"})
             for file in sorted(files):
                 total.update(file.encode() + pathlib.Path(folder, file).read_bytes())
     return total.hexdigest()
