@@ -85,6 +85,7 @@ class Guides(cli.Case):
         for kind, text in blocks(DOCS / "guides/write-limits.md"):
             if kind == "yaml":
                 limits = text
+            if kind != "sh":  # The Python client's tests run the blocks of Python.
                 continue
             node = self.serve(limits)
             printed += [self.prints(*shlex.split(line)[1:], "--node", node).strip() for line in text.splitlines()]

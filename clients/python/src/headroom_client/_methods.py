@@ -87,7 +87,9 @@ def report(core: Failover, /, attributes: Attributes, status: int | Literal["tim
            ) -> Steps[bool]:
     """Tells breakers and penalties how a request ended. Limits whose `refund_on` has the status give its cost back.
 
-    The options are those of `refund`, for a decision that is `refundable`. Older nodes refuse them."""
+    The options are those of `refund`, for a decision that is `refundable`. Older nodes refuse them. After
+    `settle`, send the settled cost and the settled attributes: a limit with `cost: {from: tokens}` gives back the
+    `tokens` of this report."""
     params = select(attributes, limits, status=status, cost=cost, age_ms=_ms(age), id=id)
     return _confirmed(core, "reported", (yield from core.call("report", params)))
 
