@@ -1,17 +1,28 @@
 """Django and REST framework beside authentication and permissions, under WSGI and ASGI."""
 import contextlib
+import functools
+import json
 
 from django_site import SiteCase  # First, since it configures Django.
 
 # isort: split
+from django.contrib.auth.models import Group, User
 from django.http import HttpResponse
 from django.urls import path
 from django.utils.decorators import method_decorator
 from django.views import View
 from django.views.decorators.cache import never_cache
-from headroom.django import limit
-from rest_framework.permissions import IsAuthenticated
+from headroom.django import exempt, limit
+from rest_framework import serializers
+from rest_framework.decorators import action, api_view
+from rest_framework.permissions import AllowAny, IsAuthenticated
+from rest_framework.response import Response
+from rest_framework.routers import SimpleRouter
 from rest_framework.views import APIView
+from rest_framework.viewsets import ModelViewSet
+from support import new_key
+
+PREFLIGHT = {"Origin": "https://shop.example", "Access-Control-Request-Method": "POST"}
 
 
 class Refusals(SiteCase):
@@ -104,3 +115,242 @@ class Refusals(SiteCase):
             self.serve(path("", view))
             refusal = self.send("delete", "/")
             self.assertEqual((refusal.status_code, "no-store" in refusal["Cache-Control"]), (429, True))
+
+
+class GroupSerializer(serializers.ModelSerializer):
+    class Meta:
+        model, fields = Group, ("id", "name")
+
+
+class Groups(ModelViewSet):
+    queryset, serializer_class = Group.objects.all(), GroupSerializer
+
+
+def routed(view_set):
+    router = SimpleRouter()
+    router.register("groups", view_set)
+    return router.urls
+
+
+def note_status(get_response):
+    """Middleware inside the limiter's."""
+    def middleware(request):
+        response = get_response(request)
+        response["Seen"] = response.status_code
+        return response
+    return middleware
+
+
+class RestFramework(SiteCase):
+    LIMITS = """limits:
+  - {name: per-user, key: user, rate: 2/h, overrides: [{when: {plan: pro}, rate: 50/h}]}
+  - {name: per-key, key: api_key, rate: 1/d, burst: 5}
+  - {name: per-route, key: [api_key, route], rate: 1/d, burst: 3}
+"""
+
+    def assert_limited_by_user(self, target="/groups/", method="get"):
+        for is_async in False, True:
+            self.key = new_key()
+            self.assertEqual(self.statuses(4, method, target, self.new_token(), is_async), [200, 200, 429, 429])
+
+    def test_a_model_view_set_on_the_settings_of_the_readme(self):
+        self.serve(*routed(Groups))
+        token = self.new_token()
+        with self.assertNoLogs("headroom"):
+            statuses = [self.send("post", "/groups/", token, data={"name": f"{self.key}{n}"}).status_code
+                        for n in range(20)]
+            self.assertEqual((statuses, len(self.events)), ([201] * 2 + [429] * 18, 20))
+            self.assertEqual(Group.objects.filter(name__startswith=self.key).count(), 2)
+            self.assert_limited_by_user()
+
+    def test_wrong_tokens_are_counted(self):
+        for view_set, tried in (Groups, 5), (limit(identify={"route": "groups"})(type("Named", (Groups,), {})), 3):
+            self.serve(*routed(view_set))
+            self.assertEqual(self.statuses(20, "get", "/groups/", "wrong"), [401] * tried + [429] * (20 - tried))
+            self.assertEqual(self.statuses(1, "get", "/groups/", self.new_token()), [429])
+
+    def test_actions_and_views_that_replace_their_throttles(self):
+        class Actions(Groups):
+            @action(detail=False)
+            def plain(self, request):
+                return Response()
+
+            @action(detail=False, throttle_classes=[])
+            def unthrottled(self, request):
+                return Response()
+
+            @action(detail=False)
+            @limit(cost=1)
+            def declared(self, request):
+                return Response()
+
+        class OwnThrottles(Groups):
+            def get_throttles(self):
+                return []
+
+        class LazyAuthentication(Groups):
+            permission_classes = (AllowAny,)
+
+            def perform_authentication(self, request):
+                pass
+
+        with self.assertNoLogs("headroom"):
+            self.serve(*routed(Actions))
+            self.assert_limited_by_user("/groups/declared/", "head")
+            for name in "plain", "unthrottled", "declared":
+                self.assert_limited_by_user(f"/groups/{name}/")
+            for view_set in OwnThrottles, LazyAuthentication:
+                self.serve(*routed(view_set))
+                self.assert_limited_by_user()
+
+    def test_a_declaration_anywhere_sees_the_user(self):
+        def as_view(change=lambda view_set: view_set, **members):
+            return change(type("Declared", (Groups,), members)).as_view({"get": "list"})
+
+        shared = limit(cost=1)
+        views = {"class": as_view(limit(cost=1)), "view": limit(cost=1)(as_view()),
+                 "twice": as_view(shared, list=shared(Groups.list)), "function": api_view()(lambda _: Response()),
+                 "above api_view": limit(cost=1)(api_view()(lambda _: Response())),
+                 **{name: as_view(method_decorator(limit(cost=1), name=name))
+                    for name in ("dispatch", "initial", "list")}}
+        for name, view in views.items():
+            with self.subTest(name), self.assertNoLogs("headroom"):
+                self.serve(path("groups/", view))
+                self.assert_limited_by_user()
+                self.assertEqual(len(self.events), 8)
+
+    def test_declarations_on_initial_and_on_the_handler_both_apply(self):
+        class Both(Groups):
+            initial = limit(cost=1)(Groups.initial)
+            list = limit(cost=2)(Groups.list)
+
+        self.serve(*routed(Both))
+        self.assertEqual(self.statuses(2, "get", "/groups/", self.new_token()), [200, 429])
+
+    def test_an_exempt_class_is_not_checked(self):
+        self.serve(*routed(exempt(type("Free", (Groups,), {}))))
+        self.assertEqual(self.statuses(3, "get", "/groups/", self.new_token()), [200] * 3)
+        self.assertEqual((self.statuses(1, "get", "/groups/", "wrong"), self.events), ([401], []))
+
+    def test_a_plan_that_a_mixin_finds_in_initial_applies(self):
+        class Plan(APIView):
+            def initial(self, request):
+                super().initial(request)
+                request.plan = "pro"
+
+        class Parent(APIView):
+            def get(self, request):
+                return Response()
+
+        class Child(Parent, Plan):
+            pass
+
+        class Last(Plan, Parent):
+            pass
+
+        self.configure(identify=lambda request: {"user": request.user.pk, "plan": getattr(request, "plan", None)})
+        for view, served in (Parent, 2), (Child, 5), (Last, 5):
+            self.serve(path("", view.as_view()))
+            self.assertEqual(self.statuses(5, "get", "/", self.new_token()).count(200), served)
+
+    def test_a_view_without_authenticators_counts_the_user_of_the_session(self):
+        self.serve(path("", Groups.as_view({"get": "list"}, authentication_classes=[], permission_classes=[])))
+        self.client.force_login(self.new_user())
+        self.assertEqual(self.statuses(3, "get", "/"), [200, 200, 429])
+
+    def test_cost_can_read_the_body_after_the_csrf_check(self):
+        @limit(cost=lambda request: json.loads(request.body)["rows"])
+        class Rows(APIView):
+            def post(self, request):
+                return Response(request.data)
+
+        self.serve(path("", Rows.as_view()))
+        self.client.force_login(self.new_user())
+        self.client.handler.enforce_csrf_checks, self.client.cookies["csrftoken"] = True, "t" * 32
+        self.assertEqual(self.statuses(2, "post", "/", data={"rows": 2}, content_type="application/json",
+                                       headers={"X-CSRFToken": "t" * 32}), [200, 429])
+
+    def test_inner_middleware_sees_the_refusal_and_the_exception_handler_does_not(self):
+        self.configure([f"{__name__}.note_status"])
+        self.serve(*routed(type("Handled", (Groups,), {"get_exception_handler": self.handled.append})))
+        token = self.new_token()
+        refusal = [self.send("get", "/groups/", token) for _ in range(3)][-1]
+        self.assertEqual((refusal["Seen"], refusal.json()["decided_by"], self.handled), ("429", "per-user", []))
+
+    def test_an_own_dispatch_is_checked_at_once_with_one_warning(self):
+        class Ordinary(Groups):
+            def dispatch(self, request):
+                return super().dispatch(request)
+
+        class WithoutInitial(Groups):
+            def dispatch(view, request):
+                self.handled.append("dispatch")
+                return HttpResponse()
+
+        with self.assertLogs("headroom") as logs:
+            self.serve(*routed(Ordinary))
+            self.assert_limited_by_user()
+            self.serve(*routed(WithoutInitial))
+            self.assertEqual((self.statuses(7, "get", "/groups/"), len(self.handled)), ([200] * 5 + [429] * 2, 5))
+        self.assertEqual(len(logs.output), 2)
+        self.assertRegex(logs.output[0], r"Ordinary has its own dispatch.*Put @limit\(\) on its handlers")
+        with self.assertNoLogs("headroom"):
+            self.serve(*routed(type("Cured", (Ordinary,), {"list": limit()(Groups.list)})))
+            self.assert_limited_by_user()
+
+    def test_a_view_that_authenticates_after_the_check_gets_one_warning(self):
+        def by_token(view):
+            @functools.wraps(view)
+            def authenticated(request):
+                request.user = User.objects.get(auth_token=request.headers["Authorization"].split()[1])
+                return view(request)
+            return authenticated
+
+        def plain(request):
+            return HttpResponse()
+
+        def hidden(request):
+            return Groups.as_view({"get": "list"})(request)
+
+        for view in by_token(plain), hidden:
+            with self.subTest(view.__name__), self.assertLogs("headroom") as logs:
+                self.serve(path("groups/", view))
+                self.assertEqual(self.statuses(6, "get", "/groups/", self.new_token()), [200] * 5 + [429])
+            self.assertEqual(len(logs.output), 1)
+            self.assertRegex(logs.output[0], rf"{view.__name__} authenticates after its check.*limit\(\)")
+        self.serve(path("groups/", by_token(limit()(plain))))
+        self.assert_limited_by_user()
+
+
+class Preflights(SiteCase):
+    LIMITS = "limits: [{name: units, key: api_key, rate: 1/d, burst: 100}]"
+
+    def cost_of_options(self, view, token=None):
+        self.serve(path("", view))
+        status = self.send("options", "/", token, headers=PREFLIGHT).status_code
+        return status, 100 - self.remaining("units", api_key=self.key), len(self.handled)
+
+    def handler(self, *_):
+        self.handled.append("handler")
+        return HttpResponse()
+
+    def test_one_that_the_framework_answers_is_checked_as_if_nothing_were_declared(self):
+        declare = limit(cost=10, identify=lambda request: {"email": request.user.email})
+        self.configure(identify=lambda request: {"email": request.user.email})
+        for base, members in (View, {}), (APIView, {"permission_classes": []}):
+            def new(base=base, members=members):
+                return type("Declared", (base,), {"post": self.handler, **members})
+
+            for view in (declare(new()).as_view(), declare(new().as_view()),
+                         method_decorator(declare, name="dispatch")(new()).as_view()):
+                self.assertEqual(self.cost_of_options(view), (200, 1, 0))
+        self.assertEqual(self.cost_of_options(declare(api_view(["POST"])(self.handler))), (401, 1, 0))
+
+    def test_one_that_reaches_a_handler_pays_its_cost(self):
+        declare, token = limit(cost=10), self.new_token()
+        views = [declare(self.handler), declare(api_view(["OPTIONS"])(self.handler)),
+                 declare(type("Mapped", (Groups,), {"list": self.handler})).as_view({"options": "list"}),
+                 *(declare(type("Own", (base,), {name: self.handler})).as_view()
+                   for base in (View, APIView) for name in ("options", "dispatch"))]
+        for view in views:
+            self.assertEqual(self.cost_of_options(view, token), (200, 10, 1))

@@ -18,8 +18,11 @@ import django.core.handlers.asgi
 import django.core.management
 import django.test
 import fastapi
+import fastapi.middleware.cors
+import fastapi.responses
 import fastapi.security
 import flask
+import flask.globals
 import flask.views
 import headroom
 import headroom.django
@@ -35,8 +38,10 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from support import PATIENT, ROOT, NodeCase, block, new_key
+from werkzeug.exceptions import HTTPException
 
 GUIDE = "docs/guides/clients.md"
+PREFLIGHT = {"Origin": "https://shop.example", "Access-Control-Request-Method": "POST"}
 urlpatterns = []
 
 
@@ -45,11 +50,17 @@ class Case(NodeCase):
   - {name: units, key: api_key, rate: 1/d, burst: 1000}
   - {name: users, key: user, rate: 1/d, burst: 20}
   - {name: streams, key: api_key, when: {path: /stream}, slots: 1}
+  - {name: orders, key: order, rate: 1/d, burst: 1, overrides: [{when: {order: cus_AbC}, rate: 1/d, burst: 3}]}
   - {name: failures, key: api_key, when: {path: /file}, quota: 100/year, refund_on: [2xx]}
+attributes:
+  order: {of: path, match: "/orders/{}"}
+rules:
+  - {name: banned, when: {api_key: banned}, action: deny}
 """
 
     def setUp(self):
         self.key, self.events = new_key(), []
+        self.addCleanup(self.node.ask, "reset", attributes={"ip": "127.0.0.1"}, limits=["per-address"])
         self.options = {"nodes": self.address, "on_event": self.events.append, **PATIENT}
 
     def example(self, text, page="clients/python/README.md", **names):
@@ -66,6 +77,31 @@ class Case(NodeCase):
                 self.events.clear()
                 self.assertEqual((send(target), 1000 - self.remaining("units", api_key=self.key), len(self.events)),
                                  (status, cost, min(cost, 1)))
+
+
+class NextFlask(flask.Flask):
+    """Has the signatures of Flask 3.2, which passes its context to these methods."""
+
+    def full_dispatch_request(self):
+        context = flask.globals.app_ctx._get_current_object()
+        try:
+            if (result := self.preprocess_request()) is None:
+                result = self.dispatch_request(context)
+        except HTTPException as error:
+            result = self.handle_http_exception(context, error)
+        return self.process_response(context, self.make_response(result))
+
+    def dispatch_request(self, ctx):
+        assert isinstance(ctx, flask.ctx.AppContext)
+        return super().dispatch_request()
+
+    def handle_http_exception(self, ctx, e):
+        assert isinstance(ctx, flask.ctx.AppContext)
+        return super().handle_http_exception(e)
+
+    def process_response(self, ctx, response):
+        assert isinstance(ctx, flask.ctx.AppContext)
+        return super().process_response(response)
 
 
 class Flask(Case):
@@ -134,19 +170,84 @@ class Flask(Case):
             "/a/plain": 2, "/a/own": 3, "/a/exempt": 0, "/a/b/plain": 2, "/free/plain": 0, "/free/own": 3,
             "/Whole": 5, "/Method": 6, "/Listed": 7, "/free/paid/gift/plain": 0, "/a/both": 8})
 
-    def test_a_decorator_that_hides_the_declaration_loses_no_count(self):
+    def test_a_decorator_that_hides_the_declaration_loses_no_count_and_gets_one_warning(self):
         app = flask.Flask(__name__)
         declared = headroom.flask.Limiter(app, **self.options).limit(cost=10)(lambda: "ok")
         app.get("/", endpoint="hidden")(functools.partial(declared))
-        self.assertEqual((self.get(app, "/").text, self.remaining("units", api_key=self.key)), ("ok", 990))
+        with self.assertLogs("headroom") as logs:
+            self.assertEqual([self.get(app, "/").text for _ in range(2)], ["ok"] * 2)
+        self.assertEqual((self.remaining("units", api_key=self.key), len(logs.output)), (980, 1))
+        self.assertIn("functools.wraps", logs.output[0])
 
-    def test_a_refusal_reaches_error_handlers(self):
+    def test_a_view_that_authenticates_after_the_check_gets_one_warning(self):
         app = flask.Flask(__name__)
-        headroom.flask.Limiter(app, cost=1001, **self.options)
-        app.errorhandler(429)(lambda error: ("slow down", 429))
-        app.before_request(lambda: "early" if flask.request.path == "/early" else None)
-        for response in self.get(app, "/"), self.get(app, "/early"):
-            self.assertEqual((response.text, "RateLimit" in response.headers), ("slow down", True))
+        app.secret_key = "test"
+        limiter = headroom.flask.Limiter(app, identify=lambda: {"user": flask.g.get("user")}, **self.options)
+
+        @app.get("/late")
+        def late():
+            flask.g.user = self.key
+            return "ok"
+
+        @app.get("/login")
+        def login():
+            flask.session["user"] = self.key
+            return late()
+
+        @app.get("/above")
+        @limiter.limit(identify=lambda: {"account": flask.g.get("account")})
+        def above():
+            flask.g.account = self.key
+            return "ok"
+
+        app.get("/public")(lambda: "ok")
+        with self.assertLogs("headroom") as logs:
+            responses = [self.get(app, target) for target in ("/public", "/login", "/late", "/late", "/above")]
+        self.assertEqual((len(logs.output), "Vary" in responses[0].headers), (2, False))
+        self.assertIn("the view above", logs.output[1])
+        self.assertRegex(logs.output[0], r"the view late authenticates after its check.*limit\(\)")
+
+    def test_a_refusal_reaches_error_handlers_with_the_signatures_of_each_version(self):
+        for kind in flask.Flask, NextFlask:
+            app, self.key = kind(__name__), new_key()
+            headroom.flask.Limiter(app, cost=1000, limits=["units"], **self.options)
+            app.errorhandler(429)(lambda error: ("slow down", 429))
+            app.before_request(lambda: "early" if flask.request.path == "/early" else None)
+            app.get("/")(lambda: "ok")
+            responses = [self.get(app, target) for target in ("/", "/", "/early")]
+            self.assertEqual([(one.text, "RateLimit" in one.headers) for one in responses],
+                             [("ok", True), ("slow down", True), ("slow down", True)])
+
+    def test_a_preflight_pays_a_declared_cost_only_if_it_reaches_the_view(self):
+        app, blueprint = flask.Flask(__name__), flask.Blueprint("api", __name__)
+        limiter = headroom.flask.Limiter(app, identify=lambda: {"plan": flask.g.plan}, **self.options)
+        declare = limiter.limit(cost=10, identify=lambda: {"account": flask.g.plan})
+
+        @app.before_request
+        def authenticate():
+            if flask.request.path.startswith("/own"):
+                flask.g.plan = "pro"
+
+        @declare
+        class Whole(flask.views.MethodView):
+            def post(self):
+                return "ok"
+
+        app.add_url_rule("/class", view_func=Whole.as_view("class"))
+        app.post("/view", endpoint="view")(declare(lambda: "ok"))
+        app.route("/own", methods=["OPTIONS"], endpoint="own")(declare(lambda: "ok"))
+        declare(blueprint).post("/blueprint", endpoint="post")(lambda: "ok")
+        blueprint.route("/own/blueprint", methods=["POST", "OPTIONS"], endpoint="own")(lambda: "ok")
+        app.register_blueprint(blueprint)
+        self.assert_costs(
+            lambda target: app.test_client().options(target, headers={"X-Api-Key": self.key, **PREFLIGHT}).status_code,
+            {"/class": 1, "/view": 1, "/blueprint": 1, "/own": 10, "/own/blueprint": 10})
+
+    def test_a_key_from_the_path_keeps_its_case(self):
+        app = flask.Flask(__name__)
+        headroom.flask.Limiter(app, **self.options)
+        app.get("/orders/<order>")(lambda order: "ok")
+        self.assertEqual([self.get(app, "/orders/cus_AbC").status_code for _ in range(4)], [200] * 3 + [429])
 
     def test_flask_instrumentor_has_each_decision_in_its_span(self):
         with unittest.mock.patch.dict(os.environ, OTEL_SDK_DISABLED="false"):  # This provider exports to memory.
@@ -285,7 +386,7 @@ class Django(Case):
 
 
 class FastApi(Case):
-    def send(self, app, target, method="GET", headers=()):
+    def messages(self, app, target, method="GET", headers=()):
         async def note(message):
             messages.append(message)
 
@@ -293,7 +394,89 @@ class FastApi(Case):
         scope = {"type": "http", "method": method, "path": target, "query_string": b"",
                  "headers": [(b"x-api-key", self.key.encode()), *headers]}
         asyncio.run(app(scope, asyncio.Event().wait, note))
-        return messages[0]["status"]
+        return messages
+
+    def send(self, *arguments, **options):
+        return self.messages(*arguments, **options)[0]["status"]
+
+    def refusing_app(self, handlers):
+        """Refuses in the middleware, in a dependency, and in place of authentication's answer."""
+        limiter = headroom.fastapi.Limiter(cost=1000, limits=["units"], **self.options)
+        app, declared = fastapi.FastAPI(exception_handlers=handlers), fastapi.Depends(limiter.limit())
+        app.add_middleware(limiter.middleware)
+        app.get("/plain")(lambda: self.fail())
+        app.get("/declared", dependencies=[declared])(lambda: self.fail())
+        app.get("/early", dependencies=[fastapi.Depends(fastapi.security.HTTPBearer()), declared])(lambda: self.fail())
+        self.node.ask("check", attributes={"api_key": self.key}, cost=1000)
+        return app
+
+    def test_a_handler_for_the_status_makes_the_refusal(self):
+        def copying(request, error):
+            return fastapi.responses.PlainTextResponse(f"sorry: {error.detail}", error.status_code, error.headers)
+
+        async def plain(request, error):
+            return fastapi.responses.PlainTextResponse(f"sorry: {error.detail}", error.status_code)
+
+        for handler in copying, plain:
+            self.key = new_key()
+            app = self.refusing_app({429: handler, 403: handler})
+            for target in "/plain", "/declared", "/early":
+                with self.subTest(target, handler=handler.__name__):
+                    start, body = self.messages(app, target)
+                    self.assertEqual((start["status"], body["body"]), (429, b"sorry: over the limit units"))
+                    self.assertEqual(sorted(name for name, _ in start["headers"]), [
+                        b"content-length", b"content-type", b"ratelimit", b"ratelimit-policy", b"retry-after"])
+                    with unittest.mock.patch.object(self, "key", "banned"):
+                        start, body = self.messages(app, target)
+                    self.assertEqual((start["status"], body["body"]), (403, b"sorry: denied by the rule banned"))
+
+    def test_other_handlers_leave_the_problem_details(self):
+        def other(request, error):
+            return fastapi.responses.PlainTextResponse("other", error.status_code)
+
+        app = self.refusing_app({401: other, fastapi.HTTPException: other})
+        for target in "/plain", "/declared", "/early":
+            self.assertIn(b'"decided_by":"units"', self.messages(app, target)[1]["body"])
+        app = self.refusing_app({429: lambda request, error: error.of_another_library})
+        with self.assertLogs("headroom"):
+            self.assertIn(b'"decided_by":"units"', self.messages(app, "/plain")[1]["body"])
+
+    def test_a_preflight_pays_a_declared_cost_only_if_it_reaches_the_function(self):
+        def authenticate(request: fastapi.Request):
+            request.state.plan = "pro"
+
+        limiter = headroom.fastapi.Limiter(identify=lambda request: {"plan": request.state.plan}, **self.options)
+        preflight = [(name.lower().encode(), value.encode()) for name, value in PREFLIGHT.items()]
+        for has_cors in True, False:
+            app = fastapi.FastAPI(dependencies=list(map(fastapi.Depends, [authenticate, limiter.limit(cost=10)])))
+            if has_cors:
+                app.add_middleware(fastapi.middleware.cors.CORSMiddleware, allow_origins=["*"], allow_methods=["*"])
+            app.add_middleware(limiter.middleware)
+            app.post("/post")(lambda: "ok")
+            app.options("/own")(lambda: "ok")
+            send = functools.partial(self.send, app, method="OPTIONS", headers=preflight)
+            self.assert_costs(send, {"/post": 1}, status=200 if has_cors else 405)
+            self.assert_costs(send, {"/own": 1 if has_cors else 10})
+
+    def test_late_authentication_and_a_hidden_declaration_get_one_warning_each(self):
+        def authenticate(request: fastapi.Request):
+            request.state.user = self.key
+
+        limiter = headroom.fastapi.Limiter(
+            identify=lambda request: {"user": getattr(request.state, "user", None)}, **self.options)
+        app, mounted = fastapi.FastAPI(), fastapi.FastAPI()
+        app.add_middleware(limiter.middleware)
+        app.get("/public")(lambda: "ok")
+        app.get("/late", dependencies=[fastapi.Depends(authenticate)])(lambda: "ok")
+        app.get("/cured", dependencies=list(map(fastapi.Depends, [authenticate, limiter.limit()])))(lambda: "ok")
+        mounted.get("/hidden", dependencies=[fastapi.Depends(limiter.limit(cost=10))])(lambda: "ok")
+        app.mount("/wrapped", fastapi.middleware.cors.CORSMiddleware(mounted))
+        with self.assertLogs("headroom") as logs:
+            for target in ["/public", "/cured", "/late", "/wrapped/hidden"] * 2:
+                self.assertEqual(self.send(app, target), 200)
+        self.assertEqual((len(logs.output), self.remaining("units", api_key=self.key)), (2, 974))
+        self.assertRegex(logs.output[0], r"/late authenticates after its check.*Depends\(limiter.limit\(\)\)")
+        self.assertRegex(logs.output[1], "cannot see a declaration of the route /hidden")
 
     def test_the_example_depends_on_authentication(self):
         app, token = self.example("headroom.fastapi")["app"], [(b"authorization", f"Bearer {self.key}".encode())]

@@ -323,3 +323,23 @@ class Example(NodeCase):
                 pass
             self.assertEqual(refusal.exception.response.status_code, 429)
         until("the slot is free", self.slot_is_free)
+
+
+class LateAuthentication(MiddlewareCase):
+    LIMITS = "limits: [{name: per-user, key: user, rate: 2/h}]"
+
+    def test_it_gets_one_warning(self):
+        async def authenticating(scope, receive, send):
+            scope["user"] = "ann"
+            await plain_app(scope, receive, send)
+
+        def statuses(app):
+            middleware = self.wrap(app, identify=lambda scope: {"user": scope["user"]} if "user" in scope else None)
+            return [self.call(middleware, scope_of()).status for _ in range(2)]
+
+        with self.assertNoLogs("headroom"):
+            self.assertEqual(statuses(plain_app), [200, 200])
+        with self.assertLogs("headroom") as logs:
+            self.assertEqual(statuses(authenticating), [200, 200])
+        self.assertEqual(len(logs.output), 1)
+        self.assertIn("run before RateLimitMiddleware", logs.output[0])

@@ -182,3 +182,21 @@ class Wsgi(NodeCase):
                 self.ask(self.wrap(APPS["flask"], identify=lambda environ: {"bad name": 1}), "/login")) as response:
             self.assertEqual(response.status_code, 400)
         self.assertIn("answering 400", logs.output[0])
+
+    def test_authentication_inside_the_middleware_gets_one_warning(self):
+        def authenticating(environ, start_response):
+            environ["REMOTE_USER"] = self.key
+            return APPS["django"](environ, start_response)
+
+        def identify(environ):
+            return {"user": environ.get("REMOTE_USER")}
+
+        def get(app):
+            return werkzeug.test.Client(RateLimitMiddleware(app, self.client, identify=identify)).get("/login").text
+
+        with self.assertNoLogs("headroom"):
+            self.assertEqual(get(APPS["django"]), "n1")
+        with self.assertLogs("headroom") as logs:
+            self.assertEqual([get(authenticating) for _ in range(2)], ["n1"] * 2)
+        self.assertEqual(len(logs.output), 1)
+        self.assertIn("run before RateLimitMiddleware", logs.output[0])

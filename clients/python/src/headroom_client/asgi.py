@@ -12,6 +12,7 @@ from . import _sources
 from ._async import AsyncClient, AsyncSlots
 from ._failover import Options, Steps
 from ._gate import LARGE_BYTES, Cost, Gate, Record, Refusal, Status, body_bytes
+from ._layout import WRAP_CURE, Probe
 from ._lease import Lease
 from ._route import Identity, Route
 from ._sync import Client
@@ -87,6 +88,8 @@ class RateLimitMiddleware:
         else:
             response = _Response(self, scope, receive, send)
             await response.run(checked)
+        probe = Probe(self._gate.default, route.identify, WRAP_CURE)
+        await probe.run_async("the ASGI application", scope.get("session"), scope)
 
     def _attributes(self, scope: Scope, identity: Identity) -> Identity:
         params, _ = self._gate.describe(scope, identity)

@@ -4,6 +4,7 @@
     HEADROOM = {"nodes": ["10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400"], "identify": "shop.limits.identify"}
 """
 
+import contextlib
 import functools
 import inspect
 import weakref
@@ -13,25 +14,37 @@ from urllib.parse import unquote_to_bytes
 
 from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefunction, sync_to_async
 from django.conf import settings  # type: ignore[import-untyped]
-from django.core.exceptions import PermissionDenied  # type: ignore[import-untyped]
-from django.http import HttpResponse  # type: ignore[import-untyped]
+from django.core.exceptions import PermissionDenied, RequestDataTooBig  # type: ignore[import-untyped]
+from django.http import HttpResponse, RawPostDataException  # type: ignore[import-untyped]
 from django.utils.module_loading import import_string  # type: ignore[import-untyped]
 
+from . import _django_views
 from ._failover import log
 from ._gate import LARGE_BYTES, Refusal, Request, body_bytes
+from ._layout import name_of, warn_once
 from ._normalize import target_path
 from ._route import EXEMPT, Identity, Route, declaration
-from ._views import Visit, declare, declared, handler_of
+from ._views import Visit, declare, declared
 from .wsgi import _Checks, _header_bytes, _Middleware, _request
 
 __all__ = ["RateLimitMiddleware", "exempt", "limit"]
 
 T = TypeVar("T")
 MARK = "_headroom"
-RESPONDERS = "_headroom_responders"
-"""In a request's META: the functions whose return value is its response."""
-RAISED = "_headroom_raised"
-"""In a request's META: the response of a refusal that was raised, until that is caught and sent."""
+AFTER_INITIAL = declaration(None, None, None)
+"""The innermost declaration of a view of REST framework whose handler has none."""
+
+
+class _Visit(Visit):
+    responders: tuple[object, ...] = ()
+    """The functions whose return value is the response."""
+    raised: Any = None
+    """The response of a refusal that was raised, until that is caught."""
+    view_name = ""
+
+    def take_raised(self) -> Any:
+        raised, self.raised = self.raised, None
+        return raised
 
 
 class _Refused(PermissionDenied):  # type: ignore[misc]
@@ -39,8 +52,9 @@ class _Refused(PermissionDenied):  # type: ignore[misc]
 
 
 class RateLimitMiddleware:
-    """Checks each request just before its view. The setting `HEADROOM` has the options of
-    `headroom.wsgi.RateLimitMiddleware`. `identify` and `cost` get the request, and may be given by a dotted path.
+    """Checks each request just before its view, or in REST framework after authentication and permissions. The setting
+    `HEADROOM` has the options of `headroom.wsgi.RateLimitMiddleware`. `identify` and `cost` get the request, and may be
+    given by a dotted path.
 
     Under ASGI the check runs in the request's thread, so that they can use `request.user` and the database."""
 
@@ -55,7 +69,7 @@ class RateLimitMiddleware:
 
     def __call__(self, request: Any) -> Any:
         checks = _Checks(self._shared, getattr(request, "scope", request.META))
-        request.META[MARK] = Visit(checks, functools.partial(_describe, request))
+        request.META[MARK] = _Visit(checks, functools.partial(_describe, request))
         if iscoroutinefunction(self):
             return self._call_async(request, checks)
         try:
@@ -72,12 +86,16 @@ class RateLimitMiddleware:
             raise
 
     def process_view(self, request: Any, view: Any, *_: object) -> Any:
-        handler = _handler(view, request.method)
-        request.META[RESPONDERS] = inspect.unwrap(view), inspect.unwrap(handler)
-        return _response(request.META[MARK].dispatch(*_declarations(view, handler), _caller(request)))
+        visit, handler = request.META[MARK], _django_views.handler_in(view, request.method)
+        visit.responders = inspect.unwrap(view), inspect.unwrap(handler)
+        visit.view_name = name_of(_django_views.class_of(view) or view)
+        visit.is_preflight = request.method == "OPTIONS" and _django_views.is_built_in_options(view, handler)
+        if _django_views.rest_class_of(view) and not iscoroutinefunction(view):
+            return _response(_dispatch_rest(visit, request, view, handler))
+        return _response(visit.dispatch(*_declarations(view, handler), _caller(request)))
 
     def process_exception(self, request: Any, error: Exception) -> Any:
-        return request.META.pop(RAISED, None)
+        return request.META[MARK].take_raised()
 
 
 def limit(*, cost: int | Callable[[Any], int] | None = None, limits: Sequence[str] | None = None,
@@ -98,8 +116,9 @@ def _declare(route: Route, target: T) -> T:
         if MARK not in request.META:
             log.warning("%s is not limited: it has not passed RateLimitMiddleware", request.path)
             return None
-        refusal = request.META.get(RAISED) or _response(request.META[MARK].reach(route, _caller(request)))
-        if refusal and inspect.unwrap(view) not in request.META.get(RESPONDERS, ()):
+        visit = request.META[MARK]
+        refusal = visit.raised or _response(visit.reach(route, view, _caller(request)))
+        if refusal and inspect.unwrap(view) not in visit.responders:
             _raise(request, refusal)
         return refusal
 
@@ -118,29 +137,52 @@ def _declare(route: Route, target: T) -> T:
 def _raise(request: Any, refusal: Any) -> NoReturn:
     """A caller may ignore a returned refusal, as REST framework does with `initial`, or take it for a yes, as with
     `has_permission`. The request would go on without the skipped function."""
-    request.META[RAISED] = refusal
+    visit = request.META[MARK]
+    visit.raised = refusal
     if rest_view := getattr(request, "parser_context", {}).get("view"):  # This instance serves only this request.
-        rest_view.handle_exception = lambda error: request.META.pop(RAISED, refusal)
+        rest_view.handle_exception = lambda error: visit.take_raised() or refusal
     raise _Refused
 
 
-def _view_class(view: Any) -> Any:
-    return getattr(view, "view_class", None) or getattr(view, "cls", None)
-
-
-def _handler(view: Any, method: str) -> Any:
-    """Of a class-based view. REST framework has `actions`, and its `api_view` keeps the function in a closure."""
-    handler = handler_of(_view_class(view), getattr(view, "actions", {}).get(method.lower(), method))
-    if inspect.isfunction(handler) and handler.__qualname__.startswith("api_view."):
-        return inspect.getclosurevars(handler).nonlocals.get("func")
-    return handler
-
-
-def _declarations(view: Any, handler: Any) -> tuple[list[Route], list[Route]]:
-    view_class = _view_class(view)
+def _declarations(view: Any, *methods: Any) -> tuple[list[Route], list[Route]]:
+    view_class = _django_views.class_of(view)
     # The dispatch of an async class runs in the event loop, where no check may block.
     groups = declared(MARK, view_class, view_class and iscoroutinefunction(view) and view_class.dispatch)
-    return groups, [route for route in declared(MARK, view, handler) if route not in groups]
+    return groups, [route for route in declared(MARK, view, *methods) if route not in groups]
+
+
+def _dispatch_rest(visit: _Visit, request: Any, view: Any, handler: Any) -> Refusal | None:
+    """REST framework authenticates inside the view, in `initial`, so the check waits for that."""
+    groups, decorators = _declarations(view, view.cls.initial, handler)
+    routes, outer = groups + decorators, declared(MARK, view.cls, view)
+    on_initial = declared(MARK, view.cls.initial)
+    # Wrong credentials count against what is declared around authentication.
+    visit.fallback = [route for route in (on_initial if declared(MARK, handler) else routes) if not route.is_exempt]
+    is_decided_inside = bool(routes) and (routes[-1].is_exempt or routes[-1] not in outer)
+    if is_decided_inside or not _django_views.has_authenticators(view):
+        return visit.dispatch(groups, decorators, _caller(request))
+    _django_views.call_after_initial(view.cls, _check_after_initial)
+    _keep_body(request)
+    visit.dispatch(groups, [*decorators, AFTER_INITIAL], _caller(request))
+    if not _django_views.has_own_dispatch(view.cls):
+        return None
+    warn_once(f"{visit.view_name} has its own dispatch, so its requests are also checked before authentication, "
+              "without their user and plan. Put @limit() on its handlers to check them only there")
+    return visit.check_unless_checked(_caller(request))
+
+
+def _check_after_initial(request: Any) -> None:
+    visit = request.META.get(MARK)
+    if visit and visit.due is AFTER_INITIAL and (refusal := visit.reach(AFTER_INITIAL, None, _caller(request))):
+        _raise(request, _response(refusal))
+
+
+def _keep_body(request: Any) -> None:
+    """For `cost` and `identify`. REST framework's CSRF check of a session would consume it."""
+    has_session = settings.SESSION_COOKIE_NAME in request.COOKIES
+    if has_session and request.method == "POST" and request.content_type == "application/json":
+        with contextlib.suppress(RequestDataTooBig, RawPostDataException):
+            request.body  # noqa: B018
 
 
 def _caller(request: Any) -> Callable[[Any], Any]:
@@ -166,8 +208,8 @@ def _response(refusal: Refusal | None) -> Any:
 
 def _finish(request: Any, checks: _Checks, response: Any) -> Any:
     visit = request.META.pop(MARK)
-    request.META.pop(RESPONDERS, None)
-    refusal = request.META.pop(RAISED, None) or _response(visit.finish(_caller(request)))
+    visit.probe(visit.view_name, getattr(request, "session", None), _caller(request))
+    refusal = visit.take_raised() or _response(visit.check_unless_checked(_caller(request)))
     if refusal and refusal is not response:
         refusal._resource_closers = response._resource_closers
         response = refusal

@@ -8,15 +8,21 @@
 """
 
 import contextlib
+import functools
+import inspect
+import json
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import Annotated, Any, TypeAlias
 
 import fastapi.routing
 from fastapi import Depends, HTTPException
-from starlette.requests import HTTPConnection
+from starlette.concurrency import run_in_threadpool
+from starlette.requests import HTTPConnection, Request
 from starlette.routing import Match
 
+from ._failover import log
 from ._gate import Refusal
+from ._layout import Probe, warn_once
 from ._route import EXEMPT, Identity, Route, declaration, distinct, joined
 from .asgi import STARTS, App, Message, RateLimitMiddleware, Receive, Scope, Send, _refuse, _Response
 
@@ -27,7 +33,8 @@ Dependency: TypeAlias = Callable[..., Awaitable[None]]
 
 class Limiter:
     """Checks a request in its route's last `limit`, or in the middleware if it has none. One that is answered before it
-    gets there, as by authentication, is checked then, and a refusal takes the place of that answer.
+    gets there, as by authentication, is checked then, and a refusal takes the place of that answer. If the application
+    has an exception handler for a refusal's status, that makes the response.
 
     The options are those of `headroom.asgi.RateLimitMiddleware`, but `identify` and `cost` get an `HTTPConnection`."""
 
@@ -71,8 +78,10 @@ class _Middleware(RateLimitMiddleware):
 
     async def _serve(self, scope: Scope, receive: Receive, send: Send) -> None:
         response = _Response(self, scope, receive, send)
-        routes = self._declarations(_dependant(getattr(scope.get("app"), "routes", ()), scope))
-        visit = scope[self._mark] = _Visit(response, self._gate.default, distinct(list(routes)))
+        route = _route(getattr(scope.get("app"), "routes", ()), scope)
+        declared = distinct(list(self._declarations(getattr(route, "dependant", None))))
+        visit = scope[self._mark] = _Visit(response, self._gate.default, declared, scope.get("app", self.app))
+        visit.is_preflight = route is None and scope.get("method") == "OPTIONS" and hasattr(scope.get("app"), "routes")
         await response.run(lambda *call: visit.run(self.app, *call))
 
     def _declarations(self, dependant: Any) -> Iterator[Route]:
@@ -83,51 +92,96 @@ class _Middleware(RateLimitMiddleware):
                 yield route
 
 
-def _dependant(routes: Any, scope: Scope) -> Any:
-    """That of the route that will get the request. Older versions of FastAPI copy the routes of included routers."""
+def _route(routes: Any, scope: Scope) -> Any:
+    """The route that will get the request, or a mount whose routes are hidden. Older versions of FastAPI copy the
+    routes of included routers."""
     for route in getattr(fastapi.routing, "iter_route_contexts", iter)(routes):
         match, child = route.matches(scope)
         if match == Match.FULL:
-            return getattr(route, "dependant", None) or _dependant(getattr(route, "routes", ()), {**scope, **child})
+            return _route(inner, {**scope, **child}) if (inner := getattr(route, "routes", ())) else route
     return None
 
 
 class _Visit:
-    def __init__(self, response: _Response, default: Route, routes: list[Route]) -> None:
-        self._response, self._default, self._routes = response, default, routes
+    def __init__(self, response: _Response, default: Route, routes: list[Route], application: object) -> None:
+        self._response, self._default, self._routes, self._application = response, default, routes, application
         self._reached: list[Route] = []
         self._is_due = not (routes and routes[-1].is_exempt)
         self._refusal: Refusal | None = None
+        self._probe: Probe | None = None
+        self._is_handled = False
+        """The refusal was raised in an application that has a handler for it, so its answer is the refusal."""
+        self.is_preflight = False
+        """No route takes this OPTIONS request, and it has no user."""
 
     async def run(self, app: App, scope: Scope, receive: Receive, send: Send) -> None:
         async def send_unless_refused(message: Message) -> None:
             is_start = message["type"] in STARTS or message["type"] == "websocket.close"
             if is_start and self._is_due:
-                await self._check_late(scope)
+                await self._check_without_user(scope)
             if not self._refusal:
                 await send(message)
+            elif self._is_handled:
+                await send(self._without_our_headers(message))
             elif is_start:
-                await _refuse(scope, receive, send, self._refusal)
+                await self._answer(self._refusal, scope, receive, send)
 
-        if not self._routes and (refusal := await self._check(scope)):
-            await _refuse(scope, receive, send, refusal)
+        if not self._routes:
+            await (self._check_without_user(scope) if self.is_preflight else self._check(scope))
+        if self._refusal:
+            await self._answer(self._refusal, scope, receive, send)
             return
         try:
             await app(scope, receive, send_unless_refused)
         except Exception:
             if self._is_due:
-                await self._check_late(scope)
+                await self._check_without_user(scope)
             raise
+        if self._probe:
+            await self._probe.run_async(_name(scope), scope.get("session"), HTTPConnection(scope))
 
     async def reach(self, scope: Scope, route: Route, cost: object, identity: object) -> None:
         """A declaration that the middleware has not found makes a further check, as a second instance does."""
         self._reached.append(route.with_values(cost, identity))
+        if not self._routes or not (route.is_exempt or route in self._routes):
+            warn_once(f"the middleware cannot see a declaration of {_name(scope)}, so its requests are also checked "
+                      "without it. Add the middleware with add_middleware, inside any that changes the path, and mount "
+                      "applications without wrapping them")
         if route.is_exempt or route in self._routes[:-1]:
             return
         if refusal := await self._check(scope, self._reached):
-            raise HTTPException(refusal.status)
+            self._is_handled = _handler(scope.get("app"), scope, refusal) is not None
+            raise self._exception(refusal)
 
-    async def _check_late(self, scope: Scope) -> None:
+    async def _answer(self, refusal: Refusal, scope: Scope, receive: Receive, send: Send) -> None:
+        """Outside a route, nothing would catch an exception, so the handler is called here."""
+        response = None
+        if handler := _handler(self._application, scope, refusal):
+            call = functools.partial(handler, Request(scope, receive), self._exception(refusal))
+            try:
+                response = call() if inspect.iscoroutinefunction(handler) else await run_in_threadpool(call)
+                response = await response if inspect.isawaitable(response) else response
+            except Exception:  # It may be written for the exceptions of another library.
+                response = None
+                log.exception("the handler for status %d has failed", refusal.status)
+        if response is None:
+            await _refuse(scope, receive, send, refusal)
+        else:
+            await response(scope, receive, lambda message: send(self._without_our_headers(message)))
+
+    def _exception(self, refusal: Refusal) -> HTTPException:
+        is_problem = ("Content-Type", "application/problem+json") in refusal.headers
+        detail = json.loads(refusal.body)["detail"] if is_problem else None
+        return HTTPException(refusal.status, detail, dict(self._response._record.headers()))
+
+    def _without_our_headers(self, message: Message) -> Message:
+        """They are added further out, whether or not the handler has copied them from the exception."""
+        if "headers" not in message:
+            return message
+        ours = {name.lower().encode() for name, _ in self._response._record.headers()}
+        return {**message, "headers": [(name, value) for name, value in message["headers"] if name.lower() not in ours]}
+
+    async def _check_without_user(self, scope: Scope) -> None:
         self._is_due, route = False, Route(1, self._default.limits, {})
         with contextlib.suppress(Exception):  # Its functions may need the user that authentication has refused.
             route = await self._default.awaited(HTTPConnection(scope))
@@ -136,5 +190,14 @@ class _Visit:
     async def _check(self, scope: Scope, routes: Sequence[Route] = ()) -> Refusal | None:
         self._is_due = False
         default = await self._default.awaited(HTTPConnection(scope))
+        self._probe = Probe(self._default, default.identify, "Add Depends(limiter.limit()) after authentication")
         self._refusal = await self._response.check(scope, joined([default, *routes]))
         return self._refusal
+
+
+def _name(scope: Scope) -> str:
+    return f"the route {getattr(scope.get('route'), 'path', 'of a mounted application')}"
+
+
+def _handler(application: object, scope: Scope, refusal: Refusal) -> Any:
+    return getattr(application, "exception_handlers", {}).get(refusal.status) if scope["type"] == "http" else None

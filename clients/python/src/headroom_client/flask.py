@@ -38,23 +38,24 @@ class Limiter:
 
     def init_app(self, app: flask.Flask) -> None:
         shared = _Middleware[WSGIApplication](app.wsgi_app, **self._options | app.config.get("HEADROOM", {}))
-        dispatch, process = app.dispatch_request, app.process_response
+        dispatch: Callable[..., Any] = app.dispatch_request
+        process: Callable[..., flask.Response] = app.process_response
 
         def wsgi_app(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
             response = _Response(shared, environ, start_response)
             environ[self._mark] = Visit(response, lambda: _request(flask.request.environ))
             return response.run(shared.app)
 
-        def dispatch_request() -> Any:
+        # From version 3.2 on, Flask passes its context as the first argument of these methods.
+        def dispatch_request(*args: Any, **kwargs: Any) -> Any:
             if visit := self._visit():
+                visit.is_preflight = _is_automatic_options()
                 _raise(visit.dispatch(*self._declarations(app), _call))
-            return dispatch()
+            return dispatch(*args, **kwargs)
 
-        def process_response(response: flask.Response) -> flask.Response:
-            if (visit := self._visit()) and (refusal := visit.finish(_call)):
-                response.close()
-                response = app.make_response(app.handle_http_exception(_exception(refusal)))
-            return process(response)
+        def process_response(*args: Any, **kwargs: Any) -> flask.Response:
+            *context, response = *args, *(kwargs[name] for name in ("ctx", "response") if name in kwargs)
+            return process(*context, self._finish(app, context, response))
 
         # Hooks would run in the order of their registration, maybe before authentication or the start of a span.
         vars(app).update(wsgi_app=wsgi_app, dispatch_request=dispatch_request, process_response=process_response)
@@ -74,12 +75,22 @@ class Limiter:
             @functools.wraps(view)
             def checked(*args: Any, **kwargs: Any) -> Any:
                 if visit := self._visit():
-                    _raise(visit.reach(route, _call))
+                    _raise(visit.reach(route, view, _call))
                 return flask.current_app.ensure_sync(view)(*args, **kwargs)
 
             return checked
 
         return declare(self._mark, route, target, None if isinstance(target, flask.Blueprint | type) else wrap)
+
+    def _finish(self, app: flask.Flask, context: list[Any], response: flask.Response) -> flask.Response:
+        if not (visit := self._visit()):
+            return response
+        visit.probe(f"the view {flask.request.endpoint}", flask.session, _call)
+        if not (refusal := visit.check_unless_checked(_call)):
+            return response
+        response.close()
+        handle: Callable[..., Any] = app.handle_http_exception
+        return app.make_response(handle(*context, _exception(refusal)))
 
     def _visit(self) -> Visit | None:
         return flask.request.environ.get(self._mark) if flask.has_request_context() else None
@@ -90,6 +101,10 @@ class Limiter:
         methods = getattr(view_class, "dispatch_request", None), handler_of(view_class, flask.request.method)
         blueprints = map(app.blueprints.get, reversed(flask.request.blueprints))
         return declared(self._mark, *blueprints, view_class), declared(self._mark, view, *methods)
+
+
+def _is_automatic_options() -> bool:
+    return flask.request.method == "OPTIONS" and getattr(flask.request.url_rule, "provide_automatic_options", False)
 
 
 def _call(function: Callable[[], Any]) -> Any:

@@ -16,6 +16,7 @@ from . import _normalize, _sources
 from ._async import AsyncClient
 from ._failover import Options
 from ._gate import LARGE_BYTES, Cost, Gate, Record, Refusal, Request, Status, body_bytes
+from ._layout import WRAP_CURE, Probe
 from ._route import Identity, Route
 from ._sync import Client, Slots
 
@@ -60,9 +61,13 @@ class RateLimitMiddleware(_Middleware[WSGIApplication]):
             return [] if environ["REQUEST_METHOD"] == "HEAD" else [refusal.body]
 
         if (route := self._gate.default.evaluated(lambda function: function(environ))).identify is None:
-            return self.app(environ, start_response)
-        response = _Response(self, environ, start_response)
-        return response.run(checked)
+            body = self.app(environ, start_response)
+        else:
+            response = _Response(self, environ, start_response)
+            body = response.run(checked)
+        probe = Probe(self._gate.default, route.identify, WRAP_CURE)
+        probe.run("the WSGI application", None, lambda function: function(environ))
+        return body
 
 
 def _request(environ: WSGIEnvironment) -> Request:
