@@ -2,6 +2,7 @@
 import contextlib
 import functools
 import json
+import unittest.mock
 
 from django_site import SiteCase  # First, since it configures Django.
 
@@ -102,6 +103,12 @@ class Refusals(SiteCase):
 
         self.serve(path("", view))
         self.assertEqual((self.statuses(1, "delete", "/"), self.handled), ([429], []))
+
+    def test_a_declaration_on_an_error_view_does_not_crash_it(self):
+        self.serve(path("", self.delete))
+        not_found = limit(cost=2)(lambda request, exception: HttpResponse(status=404))
+        with unittest.mock.patch("django_site.handler404", not_found, create=True):
+            self.assertEqual(self.statuses(2, "get", "/missing"), [404, 429])  # The client would raise a crash.
 
     def test_the_decorators_of_a_view_see_its_refusal(self):
         @method_decorator([never_cache, limit(cost=4)], name="dispatch")
@@ -322,6 +329,17 @@ class RestFramework(SiteCase):
         self.assert_limited_by_user()
 
 
+class MethodOverride:
+    def __init__(self, get_response):
+        self.get_response = get_response
+
+    def __call__(self, request):
+        return self.get_response(request)
+
+    def process_view(self, request, *_):
+        request.method = "POST"
+
+
 class Preflights(SiteCase):
     LIMITS = "limits: [{name: units, key: api_key, rate: 1/d, burst: 100}]"
 
@@ -352,5 +370,14 @@ class Preflights(SiteCase):
                  declare(type("Mapped", (Groups,), {"list": self.handler})).as_view({"options": "list"}),
                  *(declare(type("Own", (base,), {name: self.handler})).as_view()
                    for base in (View, APIView) for name in ("options", "dispatch"))]
+        for view in views:
+            self.assertEqual(self.cost_of_options(view, token), (200, 10, 1))
+
+    def test_one_that_later_middleware_turns_into_a_post_pays_its_cost(self):
+        self.configure([f"{__name__}.MethodOverride"])
+        declare, token = limit(cost=10), self.new_token()
+        views = [type("Method", (View,), {"post": declare(self.handler)}).as_view(),
+                 declare(type("Wrapped", (View,), {"post": self.handler}).as_view()),
+                 declare(type("Rest", (APIView,), {"post": self.handler})).as_view()]
         for view in views:
             self.assertEqual(self.cost_of_options(view, token), (200, 10, 1))

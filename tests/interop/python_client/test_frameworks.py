@@ -491,6 +491,13 @@ class FastApi(Case):
         app.get("/")(lambda: "ok")
         self.assert_costs(functools.partial(self.send, app), {"/": 1}, status=401)
 
+    def test_an_exempt_catch_all_does_not_open_a_mount_before_it(self):
+        limiter, app = headroom.fastapi.Limiter(**self.options), fastapi.FastAPI()
+        app.add_middleware(limiter.middleware)
+        app.mount("/graphql", fastapi.responses.PlainTextResponse("data"))
+        app.get("/{file:path}", dependencies=[fastapi.Depends(limiter.exempt)])(lambda: "file")
+        self.assert_costs(functools.partial(self.send, app), {"/graphql/": 1, "/index.html": 0})
+
     def test_a_websocket_s_handshake(self):
         async def talk(socket: fastapi.WebSocket):
             await socket.accept()

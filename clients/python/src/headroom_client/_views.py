@@ -66,6 +66,7 @@ class Visit:
             self.due = route if refusal else None
         elif route not in self._routes and route not in self._reached:
             _warn_of_hidden(function)
+            self.is_preflight = False  # It may be a handler, if something has changed the method.
             refusal = self._check([*self._reached, route], call)
         if not refusal:
             self._reached.append(route)

@@ -16,6 +16,7 @@ from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefuncti
 from django.conf import settings  # type: ignore[import-untyped]
 from django.core.exceptions import PermissionDenied, RequestDataTooBig  # type: ignore[import-untyped]
 from django.http import HttpResponse, RawPostDataException  # type: ignore[import-untyped]
+from django.urls import get_resolver  # type: ignore[import-untyped]
 from django.utils.module_loading import import_string  # type: ignore[import-untyped]
 
 from . import _django_views
@@ -116,9 +117,8 @@ def _declare(route: Route, target: T) -> T:
         if MARK not in request.META:
             log.warning("%s is not limited: it has not passed RateLimitMiddleware", request.path)
             return None
-        visit = request.META[MARK]
-        refusal = visit.raised or _response(visit.reach(route, view, _caller(request)))
-        if refusal and inspect.unwrap(view) not in visit.responders:
+        refusal = _reach(request, route, view)
+        if refusal and inspect.unwrap(view) not in (*request.META[MARK].responders, *_error_views(request)):
             _raise(request, refusal)
         return refusal
 
@@ -132,6 +132,18 @@ def _declare(route: Route, target: T) -> T:
         return functools.wraps(view)(checked_async if iscoroutinefunction(view) else checked)
 
     return declare(MARK, route, target, None if isinstance(target, type) else wrap)
+
+
+def _reach(request: Any, route: Route, function: object) -> Any:
+    visit = request.META[MARK]
+    visit.is_preflight &= request.method == "OPTIONS"  # Later middleware may have changed it.
+    return visit.raised or _response(visit.reach(route, function, _caller(request)))
+
+
+def _error_views(request: Any) -> list[object]:
+    """Such as handler404. Django takes an exception from one of them for a crash."""
+    resolver = get_resolver(getattr(request, "urlconf", None))
+    return [inspect.unwrap(resolver.resolve_error_handler(status)) for status in (400, 403, 404, 500)]
 
 
 def _raise(request: Any, refusal: Any) -> NoReturn:
@@ -173,8 +185,8 @@ def _dispatch_rest(visit: _Visit, request: Any, view: Any, handler: Any) -> Refu
 
 def _check_after_initial(request: Any) -> None:
     visit = request.META.get(MARK)
-    if visit and visit.due is AFTER_INITIAL and (refusal := visit.reach(AFTER_INITIAL, None, _caller(request))):
-        _raise(request, _response(refusal))
+    if visit and visit.due is AFTER_INITIAL and (refusal := _reach(request, AFTER_INITIAL, None)):
+        _raise(request, refusal)
 
 
 def _keep_body(request: Any) -> None:
