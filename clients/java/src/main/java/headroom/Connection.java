@@ -54,7 +54,7 @@ final class Connection {
         openedMs = loop.waitedMs();
         loop.add(this);
         authenticate();
-        endpoint.resolve().whenCompleteAsync((addresses, error) -> {
+        endpoint.resolve(settings.patienceMs() / 4).whenCompleteAsync((addresses, error) -> {
             if (error == null) {
                 untried.addAll(addresses);
                 Collections.shuffle(untried);
@@ -205,6 +205,7 @@ final class Connection {
     private void finish(Exchange exchange, Outcome outcome, String problem) {
         waiting.remove(exchange.msgid);
         exchange.outcome = outcome;
+        exchange.finishedMs = loop.waitedMs();
         exchange.problem = problem;
         loop.execute(() -> exchange.onOutcome.accept(exchange));
     }

@@ -62,7 +62,7 @@ public final class Decision {
 
     /** How long an admitted request must wait before it goes on. */
     public Duration delay() {
-        return fields.millis("delay_ms");
+        return Duration.ofMillis(Math.max(fields.number("delay_ms").orElse(0), 0));
     }
 
     /** How long to wait after a denial. It is negative if waiting does not help. */

@@ -31,19 +31,30 @@ final class Endpoint {
     }
 
     /**
-     * Gives the last addresses at once if there are any, so that slow or failing DNS is no outage. A lookup goes on in
-     * the background, and serves the next connection.
+     * Gives the host's addresses: its last ones if DNS fails or takes longer than {@code patienceMs}. A slow lookup
+     * goes on, and serves the next connection.
      */
-    synchronized CompletableFuture<List<InetAddress>> resolve() {
-        if (lookup == null || lookup.isDone()) {
-            CompletableFuture<List<InetAddress>> result = new CompletableFuture<>();
-            Threads.BLOCKING.execute(() -> lookUp(result));
-            lookup = result;
+    CompletableFuture<List<InetAddress>> resolve(long patienceMs) {
+        List<InetAddress> last = known;
+        if (last == null) {
+            return lookUp();
         }
-        return known == null ? lookup : CompletableFuture.completedFuture(known);
+        CompletableFuture<List<InetAddress>> addresses = lookUp().exceptionally(error -> last);
+        Threads.after(patienceMs, () -> addresses.complete(last));
+        return addresses;
     }
 
-    private void lookUp(CompletableFuture<List<InetAddress>> result) {
+    /** Starts a lookup in the background, unless one is under way. */
+    synchronized CompletableFuture<List<InetAddress>> lookUp() {
+        if (lookup == null || lookup.isDone()) {
+            CompletableFuture<List<InetAddress>> result = new CompletableFuture<>();
+            Threads.BLOCKING.execute(() -> askResolver(result));
+            lookup = result;
+        }
+        return lookup;
+    }
+
+    private void askResolver(CompletableFuture<List<InetAddress>> result) {
         try {
             known = List.of(InetAddress.getAllByName(host));
             result.complete(known);

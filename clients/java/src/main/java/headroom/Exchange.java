@@ -25,6 +25,7 @@ final class Exchange {
     /** Whether the node may have got the request. */
     boolean sent;
     Outcome outcome;
+    long finishedMs;
     Wire.Response response;
     /** Why there is no response. */
     String problem;

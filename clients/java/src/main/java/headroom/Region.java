@@ -42,7 +42,7 @@ final class Region {
 
     Region(List<Endpoint> endpoints, Settings settings) {
         this.settings = settings;
-        endpoints.forEach(Endpoint::resolve); // The first call should not have to wait for DNS.
+        endpoints.forEach(Endpoint::lookUp); // The first call should not have to wait for DNS.
         nodes = endpoints.stream().map(Node::new).toList();
         first = nodes.get(ThreadLocalRandom.current().nextInt(nodes.size()));
         loop = new EventLoop(settings.patienceMs(), cause -> {
@@ -150,7 +150,7 @@ final class Region {
         }
 
         private void onOutcome(Exchange exchange) {
-            call.timeLeftMs = exchange.deadlineMs - loop.waitedMs();
+            call.timeLeftMs = exchange.deadlineMs - exchange.finishedMs;
             if (exchange.outcome == Outcome.ANSWERED) {
                 onAnswer(exchange.response);
                 return;

@@ -57,7 +57,7 @@ public final class Request {
     }
 
     public Request limits(Collection<String> names) {
-        return names("limits", names);
+        return param("limits", names.isEmpty() ? null : List.copyOf(names));
     }
 
     /** Makes a call that is repeated within a minute get its first answer. The client's own retries need none. */
@@ -100,9 +100,19 @@ public final class Request {
         return param("other_full_path", path);
     }
 
-    /** For a check: attributes whose value could not be read. It fails if a limit or rule uses one of them. */
+    /**
+     * For a check: attributes whose value could not be read, each with the reason. If a limit or rule uses one of them,
+     * the check fails with that reason.
+     */
+    public Request invalidAttributes(Map<String, String> reasons) {
+        return param("invalid_attributes", reasons.isEmpty() ? null : Map.copyOf(reasons));
+    }
+
+    /** The same without reasons. Prefer the other form, whose error tells the caller what to mend. */
     public Request invalidAttributes(Collection<String> names) {
-        return names("invalid_attributes", names);
+        Map<String, String> reasons = new HashMap<>();
+        names.forEach(name -> reasons.put(name, "the attribute " + name + " is invalid"));
+        return invalidAttributes(reasons);
     }
 
     /** Keeps the call from the client's hook. It is for the peeks that middleware makes besides its check. */
@@ -120,10 +130,6 @@ public final class Request {
 
     Request param(String key, Object value) {
         return new Request(attributes, with(params, key, value), observed);
-    }
-
-    private Request names(String key, Collection<String> names) {
-        return param(key, names.isEmpty() ? null : List.copyOf(names));
     }
 
     private static long millis(Duration time) {

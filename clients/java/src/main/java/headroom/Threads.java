@@ -3,6 +3,7 @@ package headroom;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.ForkJoinWorkerThread;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.ThreadFactory;
@@ -12,7 +13,7 @@ import java.util.concurrent.TimeUnit;
 final class Threads {
     /** Runs the application's code: hooks and the continuations of futures. */
     static final Executor CALLBACKS = new ForkJoinPool(Math.max(4, Runtime.getRuntime().availableProcessors()),
-            ForkJoinPool.defaultForkJoinWorkerThreadFactory, null, true);
+            Threads::callbackThread, null, true);
     /** Looks up names and writes the log. Its users bound how many tasks they have under way. */
     static final Executor BLOCKING = Executors.newCachedThreadPool(daemons("headroom-blocking"));
 
@@ -36,6 +37,14 @@ final class Threads {
     /** The time of a steady clock. */
     static long nowMs() {
         return Math.floorDiv(System.nanoTime(), 1_000_000);
+    }
+
+    /** A pool's default is the system class loader, which does not see the classes of a Spring Boot jar or a war. */
+    private static ForkJoinWorkerThread callbackThread(ForkJoinPool pool) {
+        ForkJoinWorkerThread thread = ForkJoinPool.defaultForkJoinWorkerThreadFactory.newThread(pool);
+        thread.setName("headroom-callback");
+        thread.setContextClassLoader(Threads.class.getClassLoader());
+        return thread;
     }
 
     static ThreadFactory daemons(String name) {
