@@ -27,6 +27,7 @@ nav:
           - Python: ../clients/python/README.md
           - Go: ../clients/go/README.md
           - Node.js: ../clients/node/README.md
+          - Java: ../clients/java/README.md
           - C: ../clients/c/README.md
       - guides/api-users.md
   - Examples:
