@@ -21,8 +21,8 @@ HEADROOMD = pathlib.Path(sys.argv.pop(1)).resolve() / "headroomd"
 ENVIRONMENT = {**os.environ, "HEADROOMD": str(HEADROOMD), "npm_config_prefer_offline": "true",
                "npm_config_audit": "false", "npm_config_fund": "false", "npm_config_update_notifier": "false"}
 LIMITS = """limits:
-  - {name: login, key: ip, when: {path: /login}, rate: 2/d}
-  - {name: export, key: ip, when: {path: /export}, rate: 20/d}
+  - {name: per-address, key: ip, when: {path: /login}, rate: 2/d}
+  - {name: per-customer, key: [ip, path], when: {path: [/export, /search]}, rate: 20/d}
   - {name: per-key, key: api_key, rate: 1/d}
   - {name: mail, key: provider, rate: 1/d}
   - {name: tokens, key: model, rate: 1000 per 366d}
@@ -108,6 +108,7 @@ class NodeClient(unittest.TestCase):
                     self.assertEqual((statuses[:2], 429 in statuses), ([admitted] * 2, True), code)
                     if "/export" in code:
                         self.assertEqual([log_in(port, {}, "/export") for _ in range(3)], [200, 200, 429], code)
+                        self.assertEqual([log_in(port, {}, "/search") for _ in range(21)], [200] * 20 + [429], code)
             with self.example(script, tests):
                 self.assertRegex(run(folder, "node", script), r"(?m)^. pass 2$")
             with self.example(script, client) as address:

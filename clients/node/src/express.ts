@@ -1,8 +1,9 @@
 import type { Application, NextFunction, Request, RequestHandler, Response } from "express";
 import type { Decision } from "./decision.js";
-import { holdOutput } from "./http/hold.js";
-import { handlersFor, layersOf } from "./http/lookahead.js";
-import { type Declarations, Middleware, type MiddlewareOptions, type Routing, type Verdict } from "./http/middleware.js";
+import { isPreflight, isServed } from "./http/early.js";
+import { hasOnlyOtherMethods, isMountedOnRoot, recognizable } from "./http/layers.js";
+import { lookAhead, nothingAhead, type Outlook } from "./http/lookahead.js";
+import { type Deferral, type Exchange, Middleware, type MiddlewareOptions, type Routing } from "./http/middleware.js";
 import { below, pathOf } from "./http/path.js";
 import { requireRoute, type Route } from "./http/route.js";
 
@@ -28,36 +29,47 @@ export interface Limiter extends RequestHandler {
   exempt: RequestHandler;
 }
 
-/** A request on its way to its check. */
+/** What one limiter knows of a request. */
 interface Visit {
-  /** The declarations that it has yet to pass. The last one checks it. */
-  ahead: unknown[];
+  /** Undefined until the request has passed the limiter itself. The last of its declarations checks the request. */
+  outlook?: Outlook;
+  /** The declarations that it has passed. */
   routes: Route<Request>[];
+  isChecked: boolean;
+  deferral?: Deferral;
 }
+
+const CURE =
+  "Put free routes first, then a limiter by address, authentication, a second limiter's declared routes, " +
+  'app.use(second) and the rest: see "Middleware" in the README of headroom-client.';
 
 /** Middleware for Express 4 and 5, which checks each request once and answers as forward auth does. */
 export function headroom({ caseSensitive = false, strict = false, ...options }: ExpressOptions = {}): Limiter {
   const middleware = new Middleware(options, { caseSensitive, strict });
-  const visits = new WeakMap<Request, Visit>();
-  const exempt: RequestHandler = (request, _response, next) => {
-    const ahead = visits.get(request)?.ahead;
-    if (ahead?.[0] === exempt) ahead.shift();
-    next();
-  };
   const declarations = new Set<unknown>();
+  const visits = new WeakMap<Request, Visit>();
 
-  const decide = (request: Request, response: Response, at: RequestHandler, routes?: Declarations<Request>) => {
-    const { originalUrl: sent, url, headers } = request;
-    const target = { sent, path: routedPath(request, at), fullPath: pathOf(sent), url, headers };
-    return middleware.admit(request, request, response, target, routes);
+  const visitOf = (request: Request) => {
+    const visit = visits.get(request) ?? { routes: [], isChecked: false };
+    visits.set(request, visit);
+    return visit;
   };
 
-  const admit = (request: Request, response: Response, next: NextFunction, at: RequestHandler, routes?: Route<Request>[]) => {
-    decide(request, response, at, routes)
+  const warn = (request: Request, what: string) => {
+    middleware.warnOnce(request, request.originalUrl, `${what}. ${CURE}`);
+  };
+
+  const check = (exchange: Exchange<Request>, response: Response, next: NextFunction, routes?: Route<Request>[]) => {
+    const visit = visitOf(exchange.request);
+    visit.isChecked = true;
+    visit.deferral?.cancel();
+    middleware
+      .admit(exchange, routes)
       .then((verdict) => {
         if (verdict.action === "drop" || response.headersSent) return false;
-        setHead(request, response, verdict);
-        if (verdict.action === "refuse") response.end(verdict.body);
+        for (const [name, value] of Object.entries(verdict.headers)) response.setHeader(name, value);
+        if (verdict.action === "refuse") response.status(verdict.status).end(verdict.body);
+        else if (verdict.decision) exchange.request.headroom = verdict.decision;
         return verdict.action === "pass";
       })
       .then((passes) => {
@@ -65,73 +77,93 @@ export function headroom({ caseSensitive = false, strict = false, ...options }: 
       }, next);
   };
 
-  /** A request that is answered on its way, as by authentication, is checked then. A refusal replaces that answer. */
-  const checkAtEnd = (request: Request, response: Response, visit: Visit) => {
-    const kept = response.getHeaderNames();
-    const check = async () => {
-      const deciding = decide(request, response, handler, "answered");
-      const verdict = await middleware.client.session.quietly("check a request", deciding);
-      if (!verdict || verdict.action === "drop" || response.headersSent) return undefined;
-      if (verdict.action === "refuse") {
-        for (const name of response.getHeaderNames()) if (!kept.includes(name)) response.removeHeader(name);
+  /** Warns if an exempt request is served by something that is not exempt. */
+  const watchExempt = (request: Request, response: Response, { ahead, hasLeftExempt }: Outlook) => {
+    response.once("finish", () => {
+      if (visitOf(request).isChecked || !isServed(request, response.statusCode)) return;
+      if (ahead.length > 0 || hasLeftExempt?.(request.route, pathOf(request.url))) {
+        warn(request, "was left unchecked for limiter.exempt, but something that is for other paths too has served it");
       }
-      setHead(request, response, verdict);
-      return verdict.action === "refuse" ? verdict.body : undefined;
-    };
-    holdOutput(response, () => (visit.ahead.splice(0).length > 0 ? check() : undefined));
+    });
   };
 
-  const handler: RequestHandler = (request, response, next) => {
-    const all = declarations.size > 0 ? handlersFor(request.app, request.method, routedPath(request, handler), exempt) : [];
-    const ahead = all.includes(handler) ? all.slice(all.indexOf(handler)).filter((one) => declarations.has(one)) : [];
-    if (ahead.length === 0) {
-      admit(request, response, next, handler);
+  const limiter: RequestHandler = (request, response, next) => {
+    const exchange = exchangeOf(request, response, limiter);
+    const visit = visitOf(request);
+    const own = { limiter, exempt, declarations };
+    // An application that declares nothing is spared the look ahead.
+    const outlook = declarations.size > 0 ? lookAhead(request.app, request.method, exchange.target.path, own) : nothingAhead();
+    visit.outlook = outlook;
+    visit.routes = [];
+    if (outlook.ahead.length === 0) {
+      if (outlook.isUnsure) warn(request, "is checked as if nothing were declared, since it may not get to its declaration");
+      check(exchange, response, next);
+    } else if (outlook.ahead.at(-1) === exempt) {
+      watchExempt(request, response, outlook);
+      next();
+    } else if (visit.isChecked || visit.deferral) {
+      next();
+    } else {
+      void middleware.defer(exchange, response, CURE).then((deferral) => {
+        visit.deferral = deferral;
+        if (!response.headersSent) next();
+      });
+    }
+  };
+
+  const exempt: RequestHandler = (request, _response, next) => {
+    const { outlook, isChecked } = visitOf(request);
+    if (outlook?.ahead[0] === exempt) outlook.ahead.shift();
+    if (!isChecked || !outlook || outlook.passesExempt) {
+      next();
       return;
     }
-    const visit = { ahead, routes: [] };
-    visits.set(request, visit);
-    if (ahead.at(-1) !== exempt) checkAtEnd(request, response, visit);
-    next();
+    warn(request, "was checked before it got to limiter.exempt, so a spent limit refuses it");
+    void middleware.refund(request).then(() => {
+      next();
+    });
   };
 
-  /** A declaration that was not foreseen makes a check of its own, as a second instance does. */
+  /** A declaration that comes after the request's check corrects that, as a second instance does. */
   const limit = (given: Route<Request> = {}) => {
     const route = requireRoute(given);
     const declaration: RequestHandler = (request, response, next) => {
-      const { ahead, routes }: Visit = visits.get(request) ?? { ahead: [], routes: [] };
-      routes.push(route);
+      const exchange = exchangeOf(request, response, declaration);
+      const { outlook, routes, isChecked } = visitOf(request);
+      if (!isPreflight(request) || !hasOnlyOtherMethods(request.app, exchange.target.path)) routes.push(route);
+      const ahead = outlook?.ahead ?? [];
       if (ahead.shift() !== declaration) ahead.length = 0;
-      if (ahead.length > 0) next();
-      else admit(request, response, next, declaration, routes);
+      if (ahead.length > 0) {
+        next();
+        return;
+      }
+      if (outlook && isChecked) warn(request, "was checked before it got to limiter.limit, without what that declares");
+      check(exchange, response, next, routes);
     };
-    declarations.add(declaration);
+    declarations.add(recognizable(declaration));
     return declaration;
   };
 
-  // An application that declares nothing is spared the look ahead.
-  return Object.defineProperties(handler as Limiter, {
+  recognizable(exempt);
+  return Object.defineProperties(recognizable(limiter as Limiter), {
     limit: { value: limit },
     exempt: { get: () => (declarations.add(exempt), exempt) },
   });
 }
 
-function setHead(request: Request, response: Response, verdict: Exclude<Verdict, { action: "drop" }>): void {
-  for (const [name, value] of Object.entries(verdict.headers)) response.setHeader(name, value);
-  if (verdict.action === "refuse") response.status(verdict.status);
-  else if (verdict.decision) request.headroom = verdict.decision;
+function exchangeOf(request: Request, response: Response, at: RequestHandler): Exchange<Request> {
+  const { originalUrl: sent, url, headers } = request;
+  const target = { sent, path: routedPath(request, at), fullPath: pathOf(sent), url, headers };
+  return { request, message: request, response, target };
 }
 
 /** The path within the application: without the prefix that it is mounted on, but with those of its own routers. */
 function routedPath({ app, baseUrl, url, originalUrl }: Request, handler: RequestHandler): string {
   const rest = pathOf(url);
-  if (baseUrl === "" || ("parent" in app && isAtRoot(app, handler))) return rest;
+  // An application that is mounted twice knows only its last `mountpath`, which is not needed for its root.
+  if (baseUrl === "" || ("parent" in app && isMountedOnRoot(app, handler))) return rest;
   const isSlashAdded = rest === "/" && !pathOf(originalUrl).endsWith("/");
   return below(mountOf(app) ?? baseUrl, baseUrl) + (isSlashAdded ? "" : rest);
-}
-
-/** An application that is mounted twice knows only its last `mountpath`, which is not needed in this case. */
-function isAtRoot(app: Application, handler: RequestHandler): boolean {
-  return layersOf(app).some(({ handle, slash, regexp }) => handle === handler && (slash ?? regexp?.fast_slash));
 }
 
 /** It is undefined for a list or a regular expression, whose segments cannot be counted. */

@@ -1,8 +1,9 @@
 import { subscribe } from "node:diagnostics_channel";
 import type { FastifyPluginAsync, FastifyReply, FastifyRequest, onRequestHookHandler } from "fastify";
 import type { Decision } from "./decision.js";
+import { isRefusalOfAuthentication } from "./http/early.js";
 import { before } from "./http/ending.js";
-import { type Declarations, Middleware, type MiddlewareOptions } from "./http/middleware.js";
+import { type Deferral, type Exchange, Middleware, type MiddlewareOptions } from "./http/middleware.js";
 import { below, pathOf } from "./http/path.js";
 import { requireRoute, type Route } from "./http/route.js";
 
@@ -23,6 +24,9 @@ export interface FastifyOptions extends MiddlewareOptions<FastifyRequest> {
 
 /** In a context, the instance that was registered last. Routes' declarations are for that one. */
 const LAST = Symbol("headroom.last");
+
+const CURE = 'Register the plugin before the hook that answers, with hook: "preHandler" if identify needs the user.';
+const CURE_OF_SERVING = "Register the plugin with an earlier hook than the one that serves requests, and before it.";
 
 /** The replies whose work is over when their async handler has returned. */
 let watched: WeakSet<FastifyReply> | undefined;
@@ -55,17 +59,18 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
   // The types of routerOptions lack this one.
   const hasSemicolonQuery = [routerOptions, config].some((one) => Reflect.get(one ?? {}, "useSemicolonDelimiter"));
 
-  const decide = (request: FastifyRequest, reply: FastifyReply, routes?: Declarations<FastifyRequest>) => {
+  const exchangeOf = (request: FastifyRequest, reply: FastifyReply): Exchange<FastifyRequest> => {
     const [url, originalUrl] = [request.url, request.originalUrl].map((one) =>
       hasSemicolonQuery ? one.replace(/[;?]/, "?") : one,
     );
     const path = below(app.prefix, pathOf(url));
     const target = { sent: request.url, path, fullPath: pathOf(originalUrl), url, headers: request.headers };
-    return middleware.admit(request, request.raw, reply.raw, target, routes);
+    return { request, message: request.raw, response: reply.raw, target };
   };
 
   const admit = async (request: FastifyRequest, reply: FastifyReply, route?: Route<FastifyRequest>): Promise<boolean> => {
-    const verdict = await decide(request, reply, route && [requireRoute(route)]);
+    const verdict = await middleware.admit(exchangeOf(request, reply), route && [requireRoute(route)]);
+    if (reply.sent || reply.raw.headersSent) return false;
     if (verdict.action === "drop") reply.hijack();
     else if (verdict.action === "refuse") reply.code(verdict.status).headers(verdict.headers).send(verdict.body);
     else if (verdict.decision) reply.headers(verdict.headers).request.headroom = verdict.decision;
@@ -73,25 +78,21 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
     return verdict.action === "pass";
   };
 
+  /** The requests that have got to the plugin's first hook. */
+  const arrived = new WeakMap<FastifyRequest, Deferral | undefined>();
+  /** The declarations whose routes have a hook of their own for the check. */
+  const hooked = new WeakSet<Route<FastifyRequest>>();
+
   const check = (request: FastifyRequest, reply: FastifyReply, done: () => void, route?: Route<FastifyRequest>) => {
+    if (reply.raw.headersSent) return;
+    arrived.get(request)?.cancel();
     admit(request, reply, route).then((passes) => {
       if (passes) done();
     }, done);
   };
 
-  const deferred = new WeakSet<Route<FastifyRequest>>();
-  const checked = new WeakSet<FastifyRequest>();
-
-  /** A request that is answered before its check, as by authentication, is checked then. */
-  const checkAtEnd = async (request: FastifyRequest, reply: FastifyReply, payload: unknown) => {
-    if (checked.has(request)) return payload;
-    checked.add(request);
-    const verdict = await decide(request, reply, "answered");
-    if (verdict.action !== "drop") reply.headers(verdict.headers);
-    if (verdict.action !== "refuse") return payload;
-    reply.code(verdict.status).removeHeader("content-length");
-    return verdict.body;
-  };
+  const routeOf = (request: FastifyRequest) =>
+    Reflect.get(request.server, LAST) === middleware ? request.routeOptions.config.headroom : undefined;
 
   if (!app.hasRequestDecorator("headroom")) app.decorateRequest("headroom");
   Reflect.set(app, LAST, middleware);
@@ -100,20 +101,35 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
     if (!options.config?.headroom || Reflect.get(this, LAST) !== middleware) return;
     const route = requireRoute(options.config.headroom);
     const own: onRequestHookHandler = (request, reply, done) => {
-      checked.add(request);
       check(request, reply, done, route);
     };
-    deferred.add(route);
-    Object.assign(options, {
-      config: { ...options.config, headroom: route },
-      [hook]: [options[hook] ?? [], own].flat(),
-      onSend: [checkAtEnd, options.onSend ?? []].flat(),
+    hooked.add(route);
+    Object.assign(options, { config: { ...options.config, headroom: route }, [hook]: [options[hook] ?? [], own].flat() });
+  });
+  app.addHook("onRequest", (request, reply, done) => {
+    const route = routeOf(request);
+    arrived.set(request, undefined);
+    if (route === false || (hook === "onRequest" && !(route && hooked.has(route)))) {
+      done();
+      return;
+    }
+    void middleware.defer(exchangeOf(request, reply), reply, CURE_OF_SERVING).then((deferral) => {
+      arrived.set(request, deferral);
+      done();
     });
   });
   app.addHook(hook as "onRequest", (request, reply, done) => {
-    const route = Reflect.get(request.server, LAST) === middleware ? request.routeOptions.config.headroom : undefined;
-    if (route === false || (route && deferred.has(route))) done();
+    const route = routeOf(request);
+    if (route === false || (route && hooked.has(route))) done();
     else check(request, reply, done, route);
+  });
+  // This hook must not wait: Fastify goes on to the handler for as long as the reply has not ended.
+  app.addHook("onSend", (request, reply, payload, done) => {
+    if (!arrived.has(request) && routeOf(request) !== false && isRefusalOfAuthentication(reply.statusCode)) {
+      arrived.set(request, undefined);
+      middleware.chargeUnseen(exchangeOf(request, reply), CURE);
+    }
+    done(null, payload);
   });
   if (!options.client) app.addHook("onClose", () => middleware.client.close());
 };

@@ -127,7 +127,11 @@ export class Session {
   warn(what: string, error: unknown, kind: "call" | "request" | "application" = "call"): void {
     if (performance.now() < (this.#warnAt.get(kind) ?? 0)) return;
     this.#warnAt.set(kind, performance.now() + WARNING_INTERVAL_MS);
-    this.#logger.warn(`headroom: ${what}: ${messageOf(error)}`);
+    this.log(`${what}: ${messageOf(error)}`);
+  }
+
+  log(warning: string): void {
+    this.#logger.warn(`headroom: ${warning}`);
   }
 
   /** For work whose failure must not reach the application: it is logged instead. */

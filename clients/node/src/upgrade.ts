@@ -29,7 +29,7 @@ export function limitUpgrades(
     const { url = "", headers } = request;
     const target = { sent: url, path: pathOf(url), fullPath: pathOf(url), url, headers };
     const response = new ServerResponse(request);
-    void middleware.admit(request, request, response, target).then(
+    void middleware.admit({ request, message: request, response, target }).then(
       (verdict) => {
         if (verdict.action === "drop") socket.destroy();
         if (verdict.action === "refuse") refuse(response, verdict);

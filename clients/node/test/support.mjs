@@ -6,6 +6,7 @@ import http from "node:http";
 import net from "node:net";
 import { setTimeout } from "node:timers/promises";
 import { decodeMultiStream, encode } from "@msgpack/msgpack";
+import { ExpressInstrumentation } from "@opentelemetry/instrumentation-express";
 import * as testing from "headroom-client/testing";
 
 /** On a loaded machine, a slow node must not count as an outage. */
@@ -100,4 +101,39 @@ export async function statuses(port, paths, headers) {
   const found = [];
   for (const path of paths) found.push((await get(port, path, headers)).statusCode);
   return found;
+}
+
+/** How often each status is in a list. */
+export function counted(list) {
+  const counts = {};
+  for (const status of list) counts[status] = (counts[status] ?? 0) + 1;
+  return counts;
+}
+
+/** Sends the same request so often, one after another, and counts the statuses. */
+export async function repeated(times, port, path, headers) {
+  return counted(await statuses(port, Array(times).fill(path), headers));
+}
+
+/** Requests from an address of their own, to a limiter that trusts loopback. */
+export function newCaller(headers) {
+  const [a, b] = randomUUID().split("-").slice(1);
+  return { "X-Forwarded-For": `2001:db8:${a}:${b}::1`, ...newKey(), ...headers };
+}
+
+/** A logger that keeps its warnings. */
+export function newLogger() {
+  const warnings = [];
+  return { warnings, warn: (text) => warnings.push(text) };
+}
+
+/** Builds an application under OpenTelemetry's instrumentation, which wraps the function of each layer. */
+export function traced(express, build) {
+  const [definition] = new ExpressInstrumentation({ enabled: false }).getModuleDefinitions();
+  definition.patch(express);
+  try {
+    return build();
+  } finally {
+    definition.unpatch(express);
+  }
 }

@@ -48,7 +48,7 @@ class Answers(unittest.TestCase):
                             site.node.ask("check", attributes={"api_key": key, "host": scenario["host"]},
                                           limits=[limit], cost=cost)
                     elif "sent" in step:
-                        self.assertEqual(site.relays.sent, step["sent"])
+                        self.assert_sent(site.relays.sent, step, server)
                     elif "fill" in step:
                         suite.cluster.until("the node is full", lambda: is_full(site.node, scenario["host"]))
                     elif "hang_up" in step:
@@ -81,6 +81,12 @@ class Answers(unittest.TestCase):
             ends_at = time.monotonic() + book(100)["delay_ms"] / 1000 + 100
             self.assertIn(response.result().status, (200, 429))
         self.assertGreaterEqual(book(1)["delay_ms"] / 1000 + time.monotonic(), ends_at - 0.002)
+
+    def assert_sent(self, sent, step, server):
+        """A request that is answered before its check may be charged after its answer."""
+        expected = {**step["sent"], "check": step["sent"]["check"] + step.get("peeks", {}).get(server.name, 0)}
+        suite.cluster.until(expected, lambda: sent["check"] >= expected["check"])
+        self.assertEqual(sent, expected)
 
     def wait_for(self, node, states, host, key):
         attributes = {"api_key": key, "user": key, "account": key, "host": host, "path": "/guess"}

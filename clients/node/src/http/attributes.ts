@@ -46,13 +46,18 @@ export class RequestReader {
     this.#sources = Object.entries(sources).map(([name, source]) => [name, parseSources(name, source)]);
   }
 
+  /** The client's address, as in the attribute `ip` unless `identify` gives that. */
+  address({ rawHeaders }: IncomingMessage, peer: string | undefined, { url, headers }: Target): Attributes[string] {
+    return this.#proxies.client(peer, headerValues({ url, headers, rawHeaders }, this.#ipHeader));
+  }
+
   read(message: IncomingMessage, peer: string | undefined, target: Target, identity: Identity | undefined): Reading {
     const identified = identifiedAttributes(identity);
     const head = { url: target.url, headers: target.headers, rawHeaders: message.rawHeaders };
     // The request line is the application's own. Headers such as X-Forwarded-Uri would let a client forge it.
     const authority = headerValues(head, ":authority").at(0) ?? headerValues(head, "host").at(-1) ?? "";
     const attributes: Record<string, Attributes[string]> = {
-      ip: this.#proxies.client(peer, headerValues(head, this.#ipHeader)),
+      ip: this.address(message, peer, target),
       method: toValue(message.method ?? "").toUpperCase(),
       host: toHost(authority),
     };

@@ -22,6 +22,8 @@ export interface Checked extends Answer {
 interface Charge {
   limit: Limit;
   checked: Checked;
+  /** The instance that has made the check. */
+  instance?: object;
 }
 
 function namesOf(charges: Charge[]): string[] {
@@ -62,6 +64,14 @@ function asPaid({ decision }: Answer): Answer {
   return { decision: { ...decision, ...admission } };
 }
 
+/** A denial may be that of a require_limit rule, which the limits that are paid satisfy. `params` names those. */
+async function unlessPaidLimitsSuffice(session: Session, params: Fields, answer: Answer): Promise<Answer> {
+  const { allowed, reason, degraded } = answer.decision;
+  if (allowed || reason !== "rule" || degraded) return answer;
+  const paid = await peek(session, params).catch(orRefusal);
+  return paid?.decision.allowed && !paid.error ? asPaid(paid) : answer;
+}
+
 /** Undefined if these limits use no attribute that is new or has changed. Else those whose key has none of them. */
 async function sameCounters(session: Session, limits: string[], earlier: Fields, params: Fields) {
   const [before, now] = [earlier, params].map(valuesOf);
@@ -91,6 +101,10 @@ export class Charges {
   mayRefundByMistake = false;
   /** An instance waits for the response, to call `refund`. */
   isRefundDue = false;
+  /** An instance has admitted the request. */
+  isAdmitted = false;
+  /** An instance has refused it, so its answer is not the application's. */
+  isRefused = false;
 
   static of(message: IncomingMessage & { [CHARGES]?: Map<string, Charges> }, { nodes }: Session): Charges {
     const all = (message[CHARGES] ??= new Map<string, Charges>());
@@ -104,6 +118,17 @@ export class Charges {
     return ask(session, params, this.#charges.length === 0 ? undefined : this.#checkAgain(session, params));
   }
 
+  /** What `check` would decide, without charging. The decision has only the limits that the request has not paid. */
+  peek(session: Session, params: Fields): Promise<Checked> {
+    const peeking = { ...params, peek: true };
+    return ask(session, peeking, this.#charges.length === 0 ? undefined : this.#peekAgain(session, peeking));
+  }
+
+  /** Gives back the units that one instance has charged. Its slots are free when the request ends. */
+  undoChecksOf(session: Session, instance: object): Promise<void> {
+    return this.#giveBack(session, this.#charges.filter((charge) => charge.instance === instance && !charge.limit.lease));
+  }
+
   /**
    * After a refusal by an instance with these limits. One that names only others has made a check of its own, as by
    * address before authentication, and that still counts.
@@ -114,13 +139,13 @@ export class Charges {
   }
 
   /** Notes a check that has admitted the request. */
-  add(checked: Checked): void {
+  add(checked: Checked, instance?: object): void {
     const { params, decision } = checked;
-    const isFirst = Object.keys(this.attributes).length === 0;
-    this.mayRefundByMistake = !isFirst || params.limits !== undefined || decision.degraded || decision.refundable === true;
+    this.mayRefundByMistake = this.isAdmitted || params.limits !== undefined || decision.degraded || decision.refundable === true;
+    this.isAdmitted = true;
     Object.assign(this.attributes, checked.params.attributes);
     this.#warning ||= checked.decision.warning;
-    for (const limit of checked.decision.limits) this.#charges.push({ limit, checked });
+    for (const limit of checked.decision.limits) this.#charges.push({ limit, checked, instance });
   }
 
   /** Has what `refund_on` allows given back, for a request whose client has not hung up. Further calls do nothing. */
@@ -151,12 +176,17 @@ export class Charges {
 
   async #checkAgain(session: Session, params: Fields): Promise<Answer> {
     const limits = namesOf(this.#latest());
-    const answer = await this.#checkRest(session, params);
-    const { allowed, reason, degraded } = answer.decision;
-    if (allowed || reason !== "rule" || degraded) return answer;
-    // It may be a require_limit rule, which the limits that are paid satisfy.
-    const paid = await peek(session, { ...params, limits }).catch(orRefusal);
-    return paid?.decision.allowed && !paid.error ? asPaid(paid) : answer;
+    return unlessPaidLimitsSuffice(session, { ...params, limits }, await this.#checkRest(session, params));
+  }
+
+  async #peekAgain(session: Session, params: Fields): Promise<Answer> {
+    const paid = namesOf(this.#latest());
+    const all = await session.ask("check", params);
+    const names = all.decision.limits.map(({ name }) => name);
+    const unpaid = names.filter((name) => !paid.includes(name));
+    if (all.error ?? all.decision.reason) return unlessPaidLimitsSuffice(session, { ...params, limits: paid }, all);
+    if (unpaid.length === names.length) return all;
+    return unpaid.length > 0 ? session.ask("check", { ...params, limits: unpaid }) : asPaid(all);
   }
 
   async #checkRest(session: Session, params: Fields): Promise<Answer> {

@@ -1,52 +1,159 @@
-/** What Express 4 and 5 will call for a request, read from the stacks of their routers. */
-
-export interface Layer {
-  handle: { stack?: Layer[] };
-  method?: string;
-  route?: { stack: Layer[]; methods: Partial<Record<string, boolean>> };
-  /** Some versions return the part that matches, and others keep it in `path`. */
-  match(path: string): boolean | { path: string };
-  path?: string;
-  /** What is mounted on "/" has `slash` in Express 5, and `fast_slash` in Express 4. */
-  slash?: boolean;
-  regexp?: { fast_slash?: boolean };
-}
-
-export function layersOf(app: object): Layer[] {
-  const routers = app as { _router?: { stack: Layer[] }; router: { stack: Layer[] } }; // Express 4 throws for the second.
-  return (routers._router ?? routers.router).stack;
-}
-
 /**
- * The middleware and handlers, up to those of the first route that matches. A mounted application hides its own.
- * In a router that the request only passes through on its way to that route, `exempt` is left out.
+ * Which declarations a limiter that stands before them in Express can leave a request's check to.
+ *
+ * Nothing says whether a middleware passes a request on, as authentication does, or answers it, as an API does. One
+ * that is for fewer paths than a later declaration is taken to answer, and the request is then checked at once.
  */
-export function handlersFor(app: object, method: string, path: string, exempt: unknown): unknown[] {
-  const found: unknown[] = [];
-  /** The places in `found` of what belongs to routers without a route for the request. */
-  const passed = new Set<number>();
-  const reachesRoute = (layers: Layer[], rest: string): boolean =>
-    layers.some((layer) => {
-      const match = layer.match(rest);
-      if (!match) return false;
-      const { route, handle } = layer;
-      if (route) {
-        const name = method === "HEAD" && !route.methods.head ? "get" : method.toLowerCase();
-        const own = route.stack.filter((one) => (one.method ?? name) === name);
-        found.push(...own.map((one) => one.handle));
-        return own.length > 0;
-      }
-      found.push(handle);
-      const prefix = (match === true ? layer : match).path ?? "";
-      const start = found.length;
-      if (Array.isArray(handle.stack) && reachesRoute(handle.stack, rest.slice(prefix.length).replace(/^\/?/, "/"))) return true;
-      for (let place = start; place < found.length; place++) passed.add(place);
-      return false;
-    });
+
+import { alsoMatches, type Step, stepsFor } from "./layers.js";
+
+const MADE_UP = "~headroom~";
+const SEGMENTS_MAX = 8;
+
+/** The functions of one limiter. */
+export interface Own {
+  limiter: unknown;
+  exempt: unknown;
+  declarations: ReadonlySet<unknown>;
+}
+
+export interface Outlook {
+  /** The declarations to wait for, in their order. */
+  ahead: unknown[];
+  /** The request may or may not get to a further declaration. */
+  isUnsure: boolean;
+  /** The request passes an `exempt` on its way to something else, so that must not refund it. */
+  passesExempt: boolean;
+  /** For an exempt request that has been answered: true if that was done by something for other paths too. */
+  hasLeftExempt?: (route: unknown, url: string) => boolean;
+}
+
+export function nothingAhead(): Outlook {
+  return { ahead: [], isUnsure: false, passesExempt: false };
+}
+
+export function lookAhead(app: object, method: string, path: string, own: Own): Outlook {
   try {
-    if (reachesRoute(layersOf(app), path)) return found.filter((one, place) => one !== exempt || !passed.has(place));
+    const steps = stepsFor(app, method, path);
+    const place = steps.findIndex(({ handle }) => handle === own.limiter);
+    return place < 0 ? nothingAhead() : new Lookahead(steps.slice(place + 1), path, own).outlook();
   } catch (error) {
-    if (!(error instanceof URIError)) throw error; // Express answers 400 when it gets there.
+    if (error instanceof URIError) return nothingAhead(); // Express answers 400 when it gets there.
+    throw error;
   }
-  return found;
+}
+
+class Lookahead {
+  /** The steps to the end of the first route for the request's method, which is taken to answer. */
+  readonly #steps: Step[];
+  readonly #beyond: Step[];
+
+  constructor(
+    steps: Step[],
+    private readonly path: string,
+    private readonly own: Own,
+  ) {
+    const route = steps.find(({ isEndpoint }) => isEndpoint)?.route;
+    const end = route ? steps.map((step) => step.route).lastIndexOf(route) + 1 : steps.length;
+    this.#steps = steps.slice(0, end);
+    this.#beyond = steps.slice(end);
+  }
+
+  outlook(): Outlook {
+    const outlook = nothingAhead();
+    let isBlocked = false;
+    for (const step of this.#steps.filter((one) => this.#isDeclaration(one))) {
+      const isExempt = step.handle === this.own.exempt;
+      if (isExempt && this.#isOnlyPassed(step)) {
+        outlook.passesExempt = true;
+        outlook.isUnsure ||= step.layers.length === 1; // Outside a router, it may be meant for all that follows.
+        continue;
+      }
+      const scope = isExempt ? this.#scopeOf(step) : step;
+      isBlocked ||= this.#before(step).some((other) => this.#isNarrower(other, scope));
+      if (isBlocked || (isExempt && isCatchAll(scope) && this.#hasNeighbors(step))) {
+        outlook.isUnsure = true;
+        continue;
+      }
+      outlook.ahead.push(step.handle);
+      outlook.hasLeftExempt = isExempt ? (route, url) => this.#hasLeft(step, route, url) : undefined;
+    }
+    outlook.isUnsure ||= this.#hidesDeclaration();
+    return outlook;
+  }
+
+  #isDeclaration({ handle }: Step): boolean {
+    return this.own.declarations.has(handle);
+  }
+
+  #isApplication(step: Step): boolean {
+    return step.handle !== this.own.limiter && !this.#isDeclaration(step);
+  }
+
+  #before(step: Step): Step[] {
+    return this.#steps.slice(0, this.#steps.indexOf(step)).filter((one) => this.#isApplication(one));
+  }
+
+  #after(step: Step): Step[] {
+    return this.#steps.slice(this.#steps.indexOf(step) + 1).filter((one) => this.#isApplication(one));
+  }
+
+  /** What an `exempt` stands for: the rest of its route or router, or else the middleware that is added with it. */
+  #covered(exempt: Step): Step[] {
+    const after = this.#after(exempt);
+    if (exempt.route) return after.filter(({ route }) => route === exempt.route);
+    const router = exempt.layers.at(-2);
+    if (router) return after.filter(({ layers }) => layers.includes(router));
+    return after.slice(0, 1).filter((next) => !next.route && !this.#isNarrower(next, exempt));
+  }
+
+  #uncovered(exempt: Step): Step[] {
+    const covered = this.#covered(exempt);
+    return this.#after(exempt).filter((step) => !covered.includes(step));
+  }
+
+  /** The step that tells which paths an `exempt` is for. In a router without a path, that is a later one. */
+  #scopeOf(exempt: Step): Step {
+    return isCatchAll(exempt) ? (this.#covered(exempt).find((step) => !isCatchAll(step)) ?? exempt) : exempt;
+  }
+
+  #isOnlyPassed(exempt: Step): boolean {
+    const isInRouter = !exempt.route && exempt.layers.length > 1;
+    const uncovered = this.#uncovered(exempt);
+    if (isInRouter && uncovered.some(({ isEndpoint }) => isEndpoint)) return true;
+    if (!isCatchAll(this.#scopeOf(exempt))) return false;
+    if (isInRouter && this.#covered(exempt).length === 0 && uncovered.length > 0) return true;
+    return uncovered.some((step) => step.isEndpoint || !isCatchAll(step));
+  }
+
+  /** Beside an `exempt` for all paths, any other middleware may be an API. */
+  #hasNeighbors(exempt: Step): boolean {
+    return this.#before(exempt).length > 0 || this.#uncovered(exempt).length > 0;
+  }
+
+  /** A declared route that has no path to itself is reached only if the route before it passes requests on. */
+  #hidesDeclaration(): boolean {
+    const last = this.#steps[this.#steps.length - 1];
+    return this.#beyond.some((step) => step.isEndpoint && this.#isDeclaration(step) && !this.#isNarrower(last, step));
+  }
+
+  #hasLeft(exempt: Step, route: unknown, url: string): boolean {
+    const answerer = this.#after(exempt).filter((step) => (step.route ? step.route === route : step.url === url)).at(-1);
+    return answerer !== undefined && this.#isNarrower(this.#scopeOf(exempt), answerer);
+  }
+
+  /** True if a path that differs from the request's in one segment, or has one more, leads to `wider` alone. */
+  #isNarrower(step: Step, wider: Step): boolean {
+    if (step.layers.at(-1) === wider.layers.at(-1) || isCatchAll(step)) return false;
+    const segments = this.path.split("/");
+    for (let place = 1; place <= Math.min(segments.length, SEGMENTS_MAX); place++) {
+      const sibling = [...segments.slice(0, place), MADE_UP, ...segments.slice(place + 1)].join("/");
+      if (alsoMatches(wider, sibling) && !alsoMatches(step, sibling)) return true;
+    }
+    return false;
+  }
+}
+
+function isCatchAll(step: Step): boolean {
+  return alsoMatches(step, `/${MADE_UP}`) && alsoMatches(step, `/${MADE_UP}/${MADE_UP}`);
 }

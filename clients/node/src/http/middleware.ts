@@ -1,6 +1,7 @@
 /** What the middleware of every framework does. */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { isDeepStrictEqual } from "node:util";
 import { Client } from "../client.js";
 import { type Decision, FULL, withoutNode } from "../decision.js";
 import { hasCode, HeadroomError, invalidArgument } from "../errors.js";
@@ -11,15 +12,19 @@ import { unknownKey } from "../rpc/wire.js";
 import { sleep } from "../time.js";
 import { type Reading, RequestReader, type Target } from "./attributes.js";
 import { Charges, type Checked } from "./charges.js";
+import { afterSpending, EarlyAnswers, isRefusalOfAuthentication, isServed } from "./early.js";
 import { hasEnded, onDelivery, onEnd, onStatus, onWorkEnd } from "./ending.js";
 import { responseHeaders } from "./headers.js";
-import { isWellFormed } from "./path.js";
+import { type HeaderSource, onFirstOutput } from "./output.js";
+import { isWellFormed, pathOf } from "./path.js";
 import { badRequest, denial, MALFORMED, type Refusal } from "./refusal.js";
-import { join, requireCost, requireRoute, type Route } from "./route.js";
+import { evaluate, join, requireCost, requireRoute, type Route, type Terms } from "./route.js";
 import type { Sources } from "./sources.js";
 import { type Routing, Spellings } from "./spellings.js";
 
 export type { Route, Routing };
+
+const LOGGED_PATH_LENGTH_MAX = 200;
 
 export interface SharedClient extends ClientOptions {
   /** A client that your handlers use too, in place of the options for a new one. */
@@ -50,8 +55,22 @@ export function clientOf({ client, ...options }: SharedClient): Client {
   return client;
 }
 
-/** Those that a request has passed, or "answered" if it is answered before its check, as by authentication. */
-export type Declarations<Request> = readonly Route<Request>[] | "answered";
+/** A request, as its framework and as Node present it. */
+export interface Exchange<Request> {
+  request: Request;
+  message: IncomingMessage;
+  response: ServerResponse;
+  target: Target;
+}
+
+/** A check that is put off. */
+export interface Deferral {
+  /** The request has got to its check, so an answer is no longer early. */
+  cancel(): void;
+}
+
+/** Takes the status of an early answer, and gives the verdict that applies to it. */
+type Settle = (status: number) => Verdict | undefined;
 
 export class Middleware<Request> {
   readonly client: Client;
@@ -61,6 +80,8 @@ export class Middleware<Request> {
   readonly #reader: RequestReader;
   /** The releases under way, by `ip`. A client's next request waits for them, or it could find its own slot taken. */
   readonly #releases = new Map<unknown, Promise<void>>();
+  readonly #earlyAnswers = new EarlyAnswers();
+  readonly #warnings = new Set<string>();
 
   constructor(
     options: MiddlewareOptions<Request>,
@@ -78,24 +99,66 @@ export class Middleware<Request> {
   }
 
   /** The verdict "drop" is for a client that has hung up. */
-  async admit(
-    request: Request,
-    message: IncomingMessage,
-    response: ServerResponse,
-    target: Target,
-    routes: Declarations<Request> = [],
-  ): Promise<Verdict> {
-    const { identify, limits, cost: costOf } = routes === "answered" ? await this.#evaluated(request) : this.#joined(routes);
-    const { socket } = message;
-    const peer = socket.remoteAddress;
-    // A connection that was reset has no peer any more. It must not be trusted like a Unix socket.
-    if (!peer && (socket.destroyed || socket.localAddress)) return drop(response);
+  async admit(exchange: Exchange<Request>, routes: readonly Route<Request>[] = []): Promise<Verdict> {
+    const verdict = await this.#admit(exchange, routes.length > 0 ? join([this.#default, ...routes]) : this.#default);
+    if (verdict.action === "refuse") this.#chargesOf(exchange.message).isRefused = true;
+    return verdict;
+  }
+
+  /**
+   * Prepares for an early answer (early.ts), for a request whose check comes later. `cure` is for the warning about a
+   * request that is served before that.
+   */
+  async defer(exchange: Exchange<Request>, headers: HeaderSource, cure: string): Promise<Deferral> {
+    const { message, response, target } = exchange;
+    let settle = await this.client.session.quietly("peek", this.#foresee(exchange));
+    onFirstOutput(response, headers, (status) => {
+      if (!settle || this.#chargesOf(message).isRefused) return undefined;
+      if (isServed(message, status)) {
+        this.warnOnce(message, target.sent, `was served before its check, so no limit keeps that code from running. ${cure}`);
+      }
+      const verdict = settle(status);
+      if (verdict?.action === "pass") {
+        for (const [name, value] of Object.entries(verdict.headers)) response.setHeader(name, value);
+      }
+      if (verdict?.action !== "refuse") return undefined;
+      this.#chargesOf(message).isRefused = true;
+      return verdict;
+    });
+    return { cancel: () => (settle = undefined) };
+  }
+
+  /** For a request that authentication has refused before this instance could peek. */
+  chargeUnseen(exchange: Exchange<Request>, cure: string): void {
+    const { request, message, target } = exchange;
+    const charges = this.#chargesOf(message);
+    if (charges.isAdmitted || charges.isRefused || hasLostPeer(message)) return;
+    this.warnOnce(message, target.sent, `was refused before the limiter saw it, so no limit stops guessing. ${cure}`);
+    void this.#chargeAnswered(exchange, message.socket.remoteAddress, evaluate(this.#default, request));
+  }
+
+  /** Gives back the units that this instance has charged a request. It never fails. */
+  refund(message: IncomingMessage): Promise<void> {
+    const { session } = this.client;
+    return session.cleanUp("give units back", this.#chargesOf(message).undoChecksOf(session, this));
+  }
+
+  /** For a layout of the application that weakens a limit. Each text is logged for the first such request only. */
+  warnOnce({ method }: IncomingMessage, url: string, text: string): void {
+    if (this.#warnings.has(text)) return;
+    this.#warnings.add(text);
+    this.client.session.log(`${method} ${JSON.stringify(pathOf(url).slice(0, LOGGED_PATH_LENGTH_MAX))} ${text}`);
+  }
+
+  async #admit(exchange: Exchange<Request>, { identify, limits, cost: costOf }: Route<Request>): Promise<Verdict> {
+    const { request, message, response, target } = exchange;
+    if (hasLostPeer(message)) return drop(response);
+    const peer = message.socket.remoteAddress;
     const identity = typeof identify === "function" ? await identify(request) : identify;
     if (identity === null) return { action: "pass", headers: {} };
     if (!isWellFormed(target.sent)) return { action: "refuse", ...MALFORMED };
     const cost = typeof costOf === "function" ? await costOf(request) : costOf;
-    const charges = Charges.of(message, this.client.session);
-    charges.xRateLimitHeaders ||= this.#options.xRateLimitHeaders;
+    const charges = this.#chargesOf(message);
     const undone = async (verdict: Verdict) => {
       const isOutage = verdict.action === "refuse" && verdict.status === 503;
       if (!isOutage) await charges.undo(this.client.session, limits);
@@ -110,12 +173,10 @@ export class Middleware<Request> {
     }
     const decision = charges.merge(checked.decision);
     if (!decision.allowed) return undone(refuse(decision, charges));
-    charges.add(checked);
-    const held = [...charges.retaken.splice(0), checked].filter((one) => one.decision.limits.some(({ lease }) => lease));
-    for (const one of held) this.#holdSlots(one, message, response);
+    const holdsSlots = this.#keep(checked, charges, exchange);
     // Only a node of an older release answers with more than maxDelayMs.
     if (decision.delayMs > 0) await sleep(Math.min(decision.delayMs, this.#maxDelayMs));
-    if (held.length > 0 && hasEnded(message, response)) return drop(response); // Nobody waits for its work.
+    if (holdsSlots && hasEnded(message, response)) return drop(response); // Nobody waits for its work.
     if (this.#options.report) this.#reportOutcome(checked, charges, message, response);
     if (decision.refundable && !charges.isRefundDue) {
       charges.isRefundDue = true;
@@ -123,23 +184,89 @@ export class Middleware<Request> {
         charges.refund(this.client.session, status);
       });
     }
-    return { action: "pass", decision, headers: responseHeaders(decision, charges) };
+    return verdictFor(decision, charges);
   }
 
-  #joined(routes: readonly Route<Request>[]): Route<Request> {
-    return routes.length > 0 ? join([this.#default, ...routes]) : this.#default;
+  #chargesOf(message: IncomingMessage): Charges {
+    const charges = Charges.of(message, this.client.session);
+    charges.xRateLimitHeaders ||= this.#options.xRateLimitHeaders;
+    return charges;
   }
 
-  /** The functions may need the user that authentication has refused. The request is then checked without them. */
-  async #evaluated(request: Request): Promise<Route<Request>> {
-    const { identify, limits, cost } = this.#default;
+  /** Notes a check that has admitted the request. Returns whether it has taken slots. */
+  #keep(checked: Checked, charges: Charges, { message, response }: Exchange<Request>): boolean {
+    charges.add(checked, this);
+    const held = [...charges.retaken.splice(0), checked].filter((one) => one.decision.limits.some(({ lease }) => lease));
+    for (const one of held) this.#holdSlots(one, message, response);
+    return held.length > 0;
+  }
+
+  /** Peeks as if the request's route declared nothing. */
+  async #foresee(exchange: Exchange<Request>): Promise<Settle | undefined> {
+    const { request, message, response, target } = exchange;
+    if (hasLostPeer(message)) return undefined;
+    if (!isWellFormed(target.sent)) return () => ({ action: "refuse", ...MALFORMED });
+    const peer = message.socket.remoteAddress;
+    const charges = this.#chargesOf(message);
+    const read = ({ identity }: Terms) => this.#reader.read(message, peer, target, identity ?? undefined);
+    const terms = await evaluate(this.#default, request);
+    const { cost = 1 } = terms;
+    const account = this.#earlyAnswers.open(this.#reader.address(message, peer, target), message, response);
+    await account.charged;
+
+    let peeked: Reading | undefined;
+    let verdictOf: () => Verdict | undefined = () => undefined;
     try {
-      const identity = typeof identify === "function" ? await identify(request) : identify;
-      if (identity === null) return { identify: () => null };
-      return { identify: identity, limits, cost: typeof cost === "function" ? requireCost(await cost(request)) : cost };
-    } catch {
-      return { limits };
+      if (terms.identity !== null) {
+        peeked = read(terms);
+        const { decision } = await this.#ask(peeked, { cost, limits: terms.limits }, charges, "peek");
+        verdictOf = () => verdictFor(charges.merge(afterSpending(decision, cost, account.unitsSince())), charges);
+      }
+    } catch (error) {
+      // The check meets any other error again, and reports it.
+      if (isRefusal(error)) verdictOf = () => this.#refuseAfter(error, charges);
     }
+
+    // Authentication may have found a plan that the peek did not know. Only wrong credentials are refused regardless.
+    const isSameCaller = (now: Terms | Promise<Terms>) => {
+      try {
+        return !(now instanceof Promise) && isDeepStrictEqual(read(now), peeked);
+      } catch {
+        return true;
+      }
+    };
+    return (status) => {
+      const now = evaluate(this.#default, request);
+      const verdict = isRefusalOfAuthentication(status) || isSameCaller(now) ? verdictOf() : undefined;
+      account.add(verdict?.action === "refuse" ? 0 : cost, this.#chargeAnswered(exchange, peer, now));
+      return verdict;
+    };
+  }
+
+  /** The check of a request whose answer is being sent. It never fails, and waits no longer than for one node. */
+  #chargeAnswered(exchange: Exchange<Request>, peer: string | undefined, terms: Terms | Promise<Terms>): Promise<void> {
+    const { message, response, target } = exchange;
+    const { session } = this.client;
+    // Once the check is over, a connection that was closed after the answer would look like a hang-up.
+    const delivered = new Promise<number>((resolve) => {
+      onDelivery(message, response, resolve);
+    });
+    const charge = async () => {
+      const { identity, cost, limits } = await terms;
+      if (identity === null) return;
+      const charges = this.#chargesOf(message);
+      const checked = await this.#check(this.#reader.read(message, peer, target, identity), { cost, limits }, charges);
+      if (!checked.decision.allowed) {
+        if (charges.isRefused && !checked.decision.failure) await charges.undo(session, limits);
+        return;
+      }
+      this.#keep(checked, charges, exchange);
+      if (this.#options.report) this.#reportOutcome(checked, charges, message, response);
+      void delivered.then((status) => {
+        charges.refund(session, status);
+      });
+    };
+    return session.cleanUp("check a request", charge());
   }
 
   /** Throws what is the application's fault, so that the framework answers with 500. */
@@ -157,23 +284,27 @@ export class Middleware<Request> {
     throw error;
   }
 
-  async #check({ attributes, paths, invalid }: Reading, { cost, limits }: CostOptions, charges: Charges): Promise<Checked> {
+  #check(reading: Reading, options: CostOptions, charges: Charges): Promise<Checked> {
+    const { attributes } = reading;
+    return this.client.session.observe("check", { attributes }, () => this.#ask(reading, options, charges, "check"));
+  }
+
+  async #ask(reading: Reading, { cost, limits }: CostOptions, charges: Charges, call: "check" | "peek"): Promise<Checked> {
+    const { attributes, paths, invalid } = reading;
     if (this.#releases.size > 0) await this.#releases.get(attributes.ip);
     const { session } = this.client;
     const options = { cost, limits, maxDelayMs: this.#maxDelayMs };
     const ask = async (path: Attributes[string], readings?: Fields) => {
       const params = checkParams(Object.assign({}, attributes, { path }), options);
       try {
-        return await charges.check(session, Object.assign(params, readings, { invalid_attributes: invalid }));
+        return await charges[call](session, Object.assign(params, readings, { invalid_attributes: invalid }));
       } catch (error) {
         // An older node cannot tell whether a limit uses the attribute.
         const isOlder = invalid && error instanceof HeadroomError && unknownKey(error) === "invalid_attributes";
         throw isOlder ? invalidArgument(Object.values(invalid)[0]) : error;
       }
     };
-    return session.observe("check", { attributes }, () =>
-      paths ? new Spellings(this.routing, session, ask).check(paths) : ask(attributes.path),
-    );
+    return paths ? new Spellings(this.routing, session, ask).check(paths) : ask(attributes.path);
   }
 
   #holdSlots({ params, decision }: Checked, message: IncomingMessage, response: ServerResponse): void {
@@ -200,6 +331,21 @@ export class Middleware<Request> {
       onStatus(response, (status) => charges.report?.(status));
     });
   }
+}
+
+/** A connection that was reset has no peer any more. It must not be trusted like a Unix socket. */
+function hasLostPeer({ socket }: IncomingMessage): boolean {
+  return !socket.remoteAddress && (socket.destroyed || Boolean(socket.localAddress));
+}
+
+/** True for the errors that a request is refused with, since they are not the application's fault. */
+function isRefusal(error: unknown): boolean {
+  return error instanceof HeadroomError && (error.code === "INVALID_ARGUMENT" || error.isOutage);
+}
+
+function verdictFor(decision: Decision, charges: Charges): Verdict {
+  if (!decision.allowed) return refuse(decision, charges);
+  return { action: "pass", decision, headers: responseHeaders(decision, charges) };
 }
 
 function refuse(decision: Decision, charges: Charges): Verdict {

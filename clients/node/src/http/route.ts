@@ -14,8 +14,12 @@ export interface Route<Request> {
   cost?: number | ((request: Request) => number | Promise<number>);
 }
 
+function isCost(cost: unknown): cost is number {
+  return typeof cost === "number" && Number.isSafeInteger(cost) && cost >= 0;
+}
+
 export function requireCost(cost: unknown): number {
-  if (typeof cost === "number" && Number.isSafeInteger(cost) && cost >= 0) return cost;
+  if (isCost(cost)) return cost;
   throw new RangeError(`cost is a whole number of at least 0, not ${inspect(cost)}`);
 }
 
@@ -30,6 +34,36 @@ export function requireRoute<Request>({ identify, limits, cost, ...others }: Rou
   if (limits !== undefined) requireLimits(limits);
   if (cost !== undefined && typeof cost !== "function") requireCost(cost);
   return { identify, limits, cost };
+}
+
+/** What the functions of a route have returned for a request. */
+export interface Terms {
+  identity?: Identity | null;
+  limits?: readonly string[];
+  cost?: number;
+}
+
+/**
+ * For a request that may have no user yet, which the functions may need: one that fails is left out. The result is a
+ * promise only if a function returns one.
+ */
+export function evaluate<Request>({ identify, limits, cost }: Route<Request>, request: Request): Terms | Promise<Terms> {
+  const results = [identify, cost].map((option): unknown => {
+    try {
+      return typeof option === "function" ? option(request) : option;
+    } catch {
+      return undefined;
+    }
+  });
+  const termsOf = ([identity, cost]: unknown[]): Terms => ({
+    identity: identity as Terms["identity"],
+    limits,
+    cost: isCost(cost) ? cost : undefined,
+  });
+  if (!results.some((result) => typeof (result as Partial<Promise<unknown>> | null)?.then === "function")) {
+    return termsOf(results);
+  }
+  return Promise.all(results.map((result) => Promise.resolve(result).catch(() => undefined))).then(termsOf);
 }
 
 /** Of declarations from the outside in, limits and attributes add up, and the last cost counts. */
