@@ -13,10 +13,13 @@ final class Endpoint {
     private static final String DEFAULT_PORT = "7400";
     private static final Pattern FORM =
             Pattern.compile("(?:tcp://)?(?:([\\w.-]+)|\\[([\\p{XDigit}.]*:[\\w:.%-]+)])(?::(\\d{1,5}))?");
+    private static final Pattern IPV4 = Pattern.compile("((25[0-5]|(2[0-4]|1\\d|[1-9])?\\d)(\\.(?!$)|$)){4}");
 
     final String host;
     final int port;
 
+    /** The address that the host spells out, or null if it is a name. */
+    private final List<InetAddress> literal;
     private CompletableFuture<List<InetAddress>> lookup;
     private volatile List<InetAddress> known;
 
@@ -28,6 +31,16 @@ final class Endpoint {
                     "a node is HOST, HOST:PORT or [IPV6]:PORT of its RPC port, not \"" + text + "\"");
         }
         host = Objects.requireNonNullElse(found.group(1), found.group(2));
+        if (found.group(2) != null || IPV4.matcher(host).matches()) {
+            try {
+                literal = List.of(InetAddress.getByName(found.group(2) == null ? host : "[" + host + "]"));
+            } catch (UnknownHostException e) {
+                throw new IllegalArgumentException("\"" + text + "\" has no valid address", e);
+            }
+        } else {
+            literal = null;
+            lookUp(); // The first call should not have to wait for DNS.
+        }
     }
 
     /**
@@ -35,6 +48,9 @@ final class Endpoint {
      * goes on, and serves the next connection.
      */
     CompletableFuture<List<InetAddress>> resolve(long patienceMs) {
+        if (literal != null) {
+            return CompletableFuture.completedFuture(literal);
+        }
         List<InetAddress> last = known;
         if (last == null) {
             return lookUp();
@@ -45,7 +61,7 @@ final class Endpoint {
     }
 
     /** Starts a lookup in the background, unless one is under way. */
-    synchronized CompletableFuture<List<InetAddress>> lookUp() {
+    private synchronized CompletableFuture<List<InetAddress>> lookUp() {
         if (lookup == null || lookup.isDone()) {
             CompletableFuture<List<InetAddress>> result = new CompletableFuture<>();
             Threads.BLOCKING.execute(() -> askResolver(result));

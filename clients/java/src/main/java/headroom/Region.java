@@ -42,7 +42,6 @@ final class Region {
 
     Region(List<Endpoint> endpoints, Settings settings) {
         this.settings = settings;
-        endpoints.forEach(Endpoint::lookUp); // The first call should not have to wait for DNS.
         nodes = endpoints.stream().map(Node::new).toList();
         first = nodes.get(ThreadLocalRandom.current().nextInt(nodes.size()));
         loop = new EventLoop(settings.patienceMs(), cause -> {

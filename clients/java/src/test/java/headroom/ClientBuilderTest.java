@@ -37,7 +37,8 @@ class ClientBuilderTest {
 
     @Test
     void namesABadValue() {
-        for (String bad : List.of("http://localhost:7403", "::1", "localhost:", "localhost:0", "localhost:65536")) {
+        for (String bad : List.of("http://localhost:7403", "::1", "[1:2]",
+                "localhost:", "localhost:0", "localhost:65536")) {
             assertRefused('"' + bad + '"', builder.nodes(bad)::build);
         }
         assertRefused("empty", builder.nodes()::build);
