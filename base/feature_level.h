@@ -36,6 +36,8 @@ enum {
     HR_LEVEL_PATH_MATCH = 5,  /* an attribute with `match` is refused */
     HR_LEVEL_FIRST_USE = 5,   /* `starts: first_use` is refused */
     HR_LEVEL_REFUND_ON = 5,   /* refund_on is refused */
+
+    HR_LEVEL_WRITTEN_PATH = 6, /* all nodes ignore written_path and written_full_path */
 };
 
 #endif

@@ -6,20 +6,19 @@
 #include "rpc/msgpack/scalar.h"
 
 #define F(field) (1U << HR_FIELD_##field)
-#define ADJUSTS (F(LIMITS) | F(ID) | F(FULL_PATH) | F(ACTUAL))
+#define PATHS (F(FULL_PATH) | F(WRITTEN_PATH) | F(WRITTEN_FULL_PATH))
+#define ADJUSTS (F(LIMITS) | F(ID) | PATHS | F(ACTUAL))
 
 static const struct hr_op_form forms[HR_OP_KIND_COUNT] = {
-    [HR_OP_CHECK] = {"check", NULL, F(ATTRIBUTES),
-                     F(COST) | F(PEEK) | F(LIMITS) | F(ID) | F(MAX_WAIT_MS) | F(FULL_PATH)},
+    [HR_OP_CHECK] = {"check", NULL, F(ATTRIBUTES), F(COST) | F(PEEK) | F(LIMITS) | F(ID) | F(MAX_WAIT_MS) | PATHS},
     [HR_OP_RELEASE] = {"release", "released", F(LINE), 0},
     [HR_OP_RENEW] = {"renew", "renewed", F(LINE), 0},
     [HR_OP_CHARGE] = {"charge", "charged", F(ATTRIBUTES), F(COST) | ADJUSTS},
     [HR_OP_REFUND] = {"refund", "refunded", F(ATTRIBUTES) | F(COST),
                       ADJUSTS | F(AGE_MS) | F(DELAY_LEFT_MS) | F(STATUS)},
     [HR_OP_RESET] = {"reset", "reset", F(ATTRIBUTES) | F(LIMITS), 0},
-    [HR_OP_REPORT] = {"report", "reported", F(ATTRIBUTES) | F(STATUS),
-                      F(FULL_PATH) | F(COST) | F(LIMITS) | F(ID) | F(AGE_MS)},
-    [HR_OP_USAGE] = {"usage", NULL, F(ATTRIBUTES), F(LIMITS) | F(FULL_PATH)},
+    [HR_OP_REPORT] = {"report", "reported", F(ATTRIBUTES) | F(STATUS), PATHS | F(COST) | F(LIMITS) | F(ID) | F(AGE_MS)},
+    [HR_OP_USAGE] = {"usage", NULL, F(ATTRIBUTES), F(LIMITS) | PATHS},
     [HR_OP_SIGNALS_SET] = {"signals.set", "set", F(NAME) | F(VALUE), 0},
     [HR_OP_LISTS_ADD] = {"lists.add", "added", F(NAME) | F(VALUES), F(TTL)},
     [HR_OP_LISTS_REMOVE] = {"lists.remove", "removed", F(NAME) | F(VALUES), F(TTL)},
@@ -85,6 +84,16 @@ bool hr_op_check_pair_count(size_t count, struct hr_problem *ret_problem)
     return true;
 }
 
+static bool set_path(struct hr_span *path, enum hr_op_field field, struct hr_span text, struct hr_problem *ret_problem)
+{
+    if (text.bytes == 0 || !hr_attribute_value_is_valid(text)) {
+        hr_problem_what(ret_problem, "%s must have 1 to 1024 bytes of UTF-8 without NUL", hr_op_fields[field].name);
+        return false;
+    }
+    *path = text;
+    return true;
+}
+
 static bool set_text(struct hr_op *op, enum hr_op_field field, struct hr_span text, struct hr_problem *ret_problem)
 {
     switch ((unsigned)field) {
@@ -92,9 +101,11 @@ static bool set_text(struct hr_op *op, enum hr_op_field field, struct hr_span te
         op->id = text;
         return (text.bytes >= 1 && text.bytes <= HR_ID_BYTES_MAX) || refuse(ret_problem, "id must have 1 to 128 bytes");
     case HR_FIELD_FULL_PATH:
-        op->request.full_path = text;
-        return (text.bytes > 0 && hr_attribute_value_is_valid(text)) ||
-               refuse(ret_problem, "full_path must have 1 to 1024 bytes of UTF-8 without NUL");
+        return set_path(&op->request.full_path, field, text, ret_problem);
+    case HR_FIELD_WRITTEN_PATH:
+        return set_path(&op->request.written.path, field, text, ret_problem);
+    case HR_FIELD_WRITTEN_FULL_PATH:
+        return set_path(&op->request.written.full_path, field, text, ret_problem);
     case HR_FIELD_STATUS:
         return hr_op_parse_status(text, &op->status) ||
                refuse(ret_problem, "status must be a number from 0 to 999, such as 503, or timeout");

@@ -46,6 +46,8 @@ enum hr_op_type {
     X(MAX_WAIT_MS, "max_wait_ms", NUMBER, HR_COST_MAX)     \
     X(DELAY_LEFT_MS, "delay_left_ms", NUMBER, HR_COST_MAX) \
     X(FULL_PATH, "full_path", TEXT, 0)                     \
+    X(WRITTEN_PATH, "written_path", TEXT, 0)               \
+    X(WRITTEN_FULL_PATH, "written_full_path", TEXT, 0)     \
     X(ACTUAL, "actual", AMOUNTS, HR_ATTRIBUTES_MAX)        \
     X(LINE, "line", EARLIER_LINE, 0)
 

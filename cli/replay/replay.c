@@ -323,8 +323,12 @@ static enum hr_err edit_list(struct hr_replay *replay, const struct hr_op *op, s
 static enum hr_err change_override(struct hr_replay *replay, const struct hr_op *op, struct hr_now now,
                                    struct hr_problem *problem)
 {
-    const struct hr_override_request request = {
-        op->name, op->request.attributes, op->request.attribute_count, op->amount, op->ttl_ns, op->note, HR_SPAN("")};
+    const struct hr_override_request request = {.limit = op->name,
+                                                .attributes = op->request.attributes,
+                                                .attribute_count = op->request.attribute_count,
+                                                .amount = op->amount,
+                                                .ttl_ns = op->ttl_ns,
+                                                .note = op->note};
     struct hr_override_entry entry;
     bool is_set = op->kind == HR_OP_OVERRIDES_SET;
     if ((is_set ? hr_override_make(replay->limiter, &request, now.wall, &entry)

@@ -14,7 +14,7 @@
 #include "gossip/message/kinds.h"
 #include "gossip/swim/member.h"
 
-#define HR_PROTOCOL_LEVEL 5     /* of this build */
+#define HR_PROTOCOL_LEVEL 6     /* of this build */
 #define HR_PROTOCOL_LEVEL_MIN 3 /* of release 0.2.0 */
 
 #define HR_TOO_OLD_ADVICE "Upgrade through 0.2.0, or stop the whole region and start it with this release."

@@ -500,7 +500,13 @@ HR_APART static enum hr_err resolve_both_paths(struct hr_limiter *limiter, struc
     struct hr_request reading = *request;
     struct hr_resolved other;
     reading.attributes = attributes;
-    reading.full_path = request->other_full_path.bytes > 0 ? request->other_full_path : request->full_path;
+    if (request->other_path.bytes > 0) {
+        reading.written.path = HR_SPAN("");
+    }
+    if (request->other_full_path.bytes > 0) {
+        reading.full_path = request->other_full_path;
+        reading.written.full_path = HR_SPAN("");
+    }
     for (uint32_t i = 0; i < request->attribute_count; i++) {
         attributes[i] = request->attributes[i];
         if (request->other_path.bytes > 0 && hr_span_equal(attributes[i].name, HR_SPAN("path"))) {

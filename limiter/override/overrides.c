@@ -21,6 +21,7 @@ static enum hr_err resolve_key(struct hr_limiter *limiter, const struct hr_overr
     const struct hr_request reset = {.attributes = request->attributes,
                                      .attribute_count = request->attribute_count,
                                      .full_path = request->full_path,
+                                     .written = request->written,
                                      .limits = &request->limit,
                                      .limit_count = 1,
                                      .purpose = HR_FOR_RESET};
@@ -109,8 +110,9 @@ enum hr_err hr_override_make(struct hr_limiter *limiter, const struct hr_overrid
 const struct hr_override_entry *hr_override_of_request(struct hr_limiter *limiter, const struct hr_limit *limit,
                                                        const struct hr_request *request, struct hr_wall now)
 {
-    const struct hr_override_request key = {
-        limit->name, request->attributes, .attribute_count = request->attribute_count, .full_path = request->full_path};
+    const struct hr_override_request key = {limit->name, request->attributes,
+                                            .attribute_count = request->attribute_count,
+                                            .full_path = request->full_path, .written = request->written};
     struct hr_resolved resolved;
     return limiter->live.overrides != NULL && resolve_key(limiter, &key, &resolved) == HR_OK
                ? hr_override_lookup(limiter, resolved.at[0].version, resolved.at[0].id, now)

@@ -20,7 +20,8 @@ struct hr_override_request {
     uint64_t amount;
     uint64_t ttl_ns; /* 0: forever. At most HR_PERIOD_NS_MAX */
     struct hr_span note;
-    struct hr_span full_path; /* as in a check */
+    struct hr_span full_path; /* as in a check, as is the next */
+    struct hr_written_paths written;
 };
 
 /* The id of the counter that the request names, whatever the limit's `when`. Both errors set hr_limiter_fault.

@@ -221,6 +221,12 @@ struct hr_key_cost {
     uint64_t cost; /* 0 to HR_COST_MAX */
 };
 
+/* The attribute `path` and full_path in the case that the end user wrote, for attributes with `match` (path_key.h).
+ * Each is empty if the sender has not changed it. */
+struct hr_written_paths {
+    struct hr_span path, full_path;
+};
+
 /* One request as the limiter sees it. The decoder guarantees that attribute names are unique. */
 struct hr_request {
     const struct hr_attribute *attributes;
@@ -251,6 +257,7 @@ struct hr_request {
     struct hr_span cost_from;  /* if `settles`: the attribute that has the estimate; empty: the check's cost had it */
     struct hr_span full_path;  /* if not empty: the second value of `path` (stage.h) */
     struct hr_span other_full_path; /* likewise, of other_path */
+    struct hr_written_paths written;
     const struct hr_key_cost
         *actuals; /* if `settles`: the actual amounts of attributes, in place of cost_from and cost */
     const struct hr_attribute *invalid; /* attributes that the sender could not read, with the reasons (invalid.h) */

@@ -157,6 +157,9 @@ static struct hr_span without_hash(struct hr_span path)
 static bool find(const struct hr_declared_attribute *declared, struct hr_span path, char *room,
                  struct hr_span *ret_value)
 {
+    if (path.bytes == 0) {
+        return false;
+    }
     struct hr_span pattern = declared->match, left = without_hash(path), value = HR_SPAN("");
     char stop = '\0';
     for (;;) {
@@ -181,16 +184,21 @@ static bool find(const struct hr_declared_attribute *declared, struct hr_span pa
     return true;
 }
 
-bool hr_path_key_of(const struct hr_declared_attribute *declared, const struct hr_request *request, char *room,
-                    struct hr_span *ret_value)
+bool hr_path_key_of(const struct hr_declared_attribute *declared, const struct hr_request *request,
+                    struct hr_written_paths written, char *room, struct hr_span *ret_value)
 {
-    const bool has_full_path = request->full_path.bytes > 0 && hr_span_equal(declared->of, HR_SPAN("path"));
+    const bool is_of_path = hr_span_equal(declared->of, HR_SPAN("path"));
     for (uint32_t i = 0; i < request->attribute_count; i++) {
         const struct hr_attribute *sent = &request->attributes[i];
-        if (hr_span_equal(sent->name, declared->of)) {
-            return (sent->value.bytes > 0 && find(declared, sent->value, room, ret_value)) ||
-                   (has_full_path && find(declared, request->full_path, room, ret_value));
+        if (!hr_span_equal(sent->name, declared->of)) {
+            continue;
         }
+        if (!is_of_path) {
+            return find(declared, sent->value, room, ret_value);
+        }
+        return find(declared, written.path, room, ret_value) || find(declared, sent->value, room, ret_value) ||
+               find(declared, written.full_path, room, ret_value) ||
+               find(declared, request->full_path, room, ret_value);
     }
     return false;
 }
@@ -199,13 +207,14 @@ bool hr_path_keys_differ(const struct hr_policy *policy, const struct hr_limit *
                          const struct hr_request *b)
 {
     char rooms[2][HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    const struct hr_written_paths none = {0}; /* case makes no difference here */
     struct hr_span of_a, of_b;
     bool differ = false;
     for (uint32_t i = 0; i <= limit->key_count; i++) {
         const struct hr_declared_attribute *declared =
             hr_policy_attribute(policy, i < limit->key_count ? limit->key[i] : limit->shard_by);
-        differ |= declared != NULL && declared->match.bytes > 0 && hr_path_key_of(declared, a, rooms[0], &of_a) &&
-                  hr_path_key_of(declared, b, rooms[1], &of_b) && !is_same_name(of_a, of_b);
+        differ |= declared != NULL && declared->match.bytes > 0 && hr_path_key_of(declared, a, none, rooms[0], &of_a) &&
+                  hr_path_key_of(declared, b, none, rooms[1], &of_b) && !is_same_name(of_a, of_b);
     }
     return differ;
 }

@@ -20,9 +20,10 @@ const char *hr_path_pattern_fault(struct hr_span pattern);
  * plain digits. The result is valid too, and lies in `room`. */
 struct hr_span hr_path_key_normal(struct hr_span value, bool folds_case, char *room);
 
-/* The attribute's value for a request, from its path or else from its full_path. False: neither matches. */
-bool hr_path_key_of(const struct hr_declared_attribute *declared, const struct hr_request *request, char *room,
-                    struct hr_span *ret_value);
+/* The attribute's value for a request, from its path or else from its full_path. The form in `written` goes before
+ * each of them. False: none matches. */
+bool hr_path_key_of(const struct hr_declared_attribute *declared, const struct hr_request *request,
+                    struct hr_written_paths written, char *room, struct hr_span *ret_value);
 
 /* True if two readings of a request's path give the limit keys that differ in more than case. policy may be NULL. */
 bool hr_path_keys_differ(const struct hr_policy *policy, const struct hr_limit *limit, const struct hr_request *a,

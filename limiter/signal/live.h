@@ -13,6 +13,7 @@ struct hr_live {
     struct hr_list_edits *lists;               /* borrowed, and shared by a node's workers; NULL: there are no edits */
     const struct hr_override_table *overrides; /* likewise; see hr_limiter_use_overrides */
     struct hr_signal_states signals;
+    bool ignores_written_paths; /* an older node would not read them, and so would count under another key */
 };
 
 #endif

@@ -20,14 +20,17 @@ enum hr_routing {
 /* Who calls it: an application, a monitor, an administrator, another node (peer_wire.h), or anybody. */
 enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE_ANY };
 
-/* P(NAME) stands for a parameter of params.h. These are a check's. */
+/* P(NAME) stands for a parameter of params.h. These give further forms of the attribute `path`. */
+#define HR_PATH_PARAMS (P(FULL_PATH) | P(WRITTEN_PATH) | P(WRITTEN_FULL_PATH))
+
+/* Those of a check. */
 #define HR_CHECK_PARAMS                                                                                               \
     (P(ATTRIBUTES) | P(COST) | P(ID) | P(ID_TTL_MS) | P(PEEK) | P(DETAIL) | P(LIMITS) | P(WINDOWS) | P(MAX_WAIT_MS) | \
-     P(MAX_DELAY_MS) | P(KEY_COSTS) | P(OTHER_PATH) | P(FULL_PATH) | P(OTHER_FULL_PATH) | P(INVALID))
+     P(MAX_DELAY_MS) | P(KEY_COSTS) | P(OTHER_PATH) | HR_PATH_PARAMS | P(OTHER_FULL_PATH) | P(INVALID))
 
 /* Those that charge and refund share. */
 #define HR_ADJUST_PARAMS \
-    (P(ID) | P(ID_TTL_MS) | P(LIMITS) | P(KEY_COSTS) | P(SETTLE) | P(COST_FROM) | P(ACTUAL) | P(FULL_PATH))
+    (P(ID) | P(ID_TTL_MS) | P(LIMITS) | P(KEY_COSTS) | P(SETTLE) | P(COST_FROM) | P(ACTUAL) | HR_PATH_PARAMS)
 
 /* With `rate`, these describe a throttle's limit. */
 #define HR_RULE_PARAMS                                                                                                 \
@@ -36,51 +39,51 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
 
 /* Enum value (sent between nodes: append only), name, routing, role, required and optional parameters. limits.put also
  * takes every key of a limit, and audit.search has those of node/audit/query.h. */
-#define HR_METHOD_LIST(X)                                                                                  \
-    X(CHECK, "check", ATTRIBUTES, CHECK, P(ATTRIBUTES), HR_CHECK_PARAMS & ~P(ATTRIBUTES))                  \
-    X(CHECK_MANY, "check_many", EACH, CHECK, P(REQUESTS), 0)                                               \
-    X(THROTTLE, "throttle", KEY, CHECK, P(KEY) | P(RATE),                                                  \
-      HR_RULE_PARAMS | P(COST) | P(PEEK) | P(ID) | P(ID_TTL_MS) | P(MAX_WAIT_MS))                          \
-    X(RELEASE, "release", LEASE, CHECK, P(LEASE), 0)                                                       \
-    X(RENEW, "renew", LEASE, CHECK, P(LEASE), 0)                                                           \
-    X(REFUND, "refund", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(COST),                                        \
-      HR_ADJUST_PARAMS | P(AGE_MS) | P(DELAY_LEFT_MS) | P(STATUS))                                         \
-    X(LIMITS_LIST, "limits.list", NONE, READ, 0, 0)                                                        \
-    X(LIMITS_GET, "limits.get", NONE, READ, P(NAME), 0)                                                    \
-    X(LIMITS_PUT, "limits.put", NONE, ADMIN, P(NAME), 0)                                                   \
-    X(LIMITS_DELETE, "limits.delete", NONE, ADMIN, P(NAME), 0)                                             \
-    X(MEMBERS, "members", NONE, READ, 0, P(PARTITIONS))                                                    \
-    X(MEMBERS_FORGET, "members.forget", NONE, ADMIN, P(NAME), 0)                                           \
-    X(REGIONS_REMOVE, "regions.remove", NONE, ADMIN, P(NAME), 0)                                           \
-    X(STATUS, "status", NONE, READ, 0, 0)                                                                  \
-    X(HOT_KEYS, "hot_keys", NONE, READ, 0, 0)                                                              \
-    X(CHAOS_CLOCK, "chaos.clock", NONE, ADMIN, 0, P(STEADY_OFFSET_MS) | P(WALL_OFFSET_MS))                 \
-    X(PEER, "peer", NONE, PEER, 0, 0)                                                                      \
-    X(CHARGE, "charge", ATTRIBUTES, CHECK, P(ATTRIBUTES), HR_ADJUST_PARAMS | P(COST))                      \
-    X(RESET, "reset", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(LIMITS), 0)                                     \
-    X(REPORT, "report", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(STATUS),                                      \
-      P(ID) | P(ID_TTL_MS) | P(COST) | P(KEY_COSTS) | P(LIMITS) | P(AGE_MS) | P(FULL_PATH))                \
-    X(SIGNALS_SET, "signals.set", NONE, ADMIN, P(NAME) | P(VALUE), 0)                                      \
-    X(LISTS_ADD, "lists.add", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                                    \
-    X(LISTS_REMOVE, "lists.remove", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                              \
-    X(AUTH, "auth", NONE, ANY, P(TOKEN), 0)                                                                \
-    X(EXPLAIN, "explain", NONE, READ, P(ATTRIBUTES), P(COST) | P(DETAIL) | P(MAX_WAIT_MS) | P(FULL_PATH))  \
-    X(AUDIT_SEARCH, "audit.search", NONE, ADMIN, 0, 0)                                                     \
-    X(LIMITS_PUT_MANY, "limits.put_many", NONE, ADMIN, P(ITEMS), 0)                                        \
-    X(LIMITS_REVERT, "limits.revert", NONE, ADMIN, P(NAME), 0)                                             \
-    X(LIMITS_DIFF, "limits.diff", NONE, ADMIN, P(TEXT), P(LISTS_DIGEST))                                   \
-    X(RELOAD, "reload", NONE, ADMIN, 0, 0)                                                                 \
-    X(BACKUP_BEGIN, "backup.begin", NONE, ADMIN, 0, 0)                                                     \
-    X(RESTORE_BEGIN, "restore.begin", NONE, ADMIN, 0, 0)                                                   \
-    X(BACKUP_STEP, "backup.step", NONE, ADMIN, P(DATA), 0)                                                 \
-    X(PLACEMENT, "placement", NONE, CHECK, 0, 0)                                                           \
-    X(OVERRIDES_SET, "overrides.set", NONE, ADMIN, P(LIMIT) | P(AMOUNT), P(ATTRIBUTES) | P(TTL) | P(NOTE)) \
-    X(OVERRIDES_SET_MANY, "overrides.set_many", NONE, ADMIN, P(ITEMS), 0)                                  \
-    X(OVERRIDES_GET, "overrides.get", NONE, READ, 0, P(LIMIT) | P(ATTRIBUTES) | P(ID))                     \
-    X(OVERRIDES_DELETE, "overrides.delete", NONE, ADMIN, 0, P(LIMIT) | P(ATTRIBUTES) | P(ID))              \
-    X(OVERRIDES_LIST, "overrides.list", NONE, READ, 0, P(LIMIT) | P(AFTER) | P(COUNT_MAX))                 \
-    X(USAGE, "usage", ATTRIBUTES, READ, P(ATTRIBUTES), P(LIMITS) | P(FULL_PATH))                           \
-    X(REGIONS_RECOVER, "regions.recover", NONE, ADMIN, P(NAME), P(KEEP_SHARES))                            \
+#define HR_METHOD_LIST(X)                                                                                   \
+    X(CHECK, "check", ATTRIBUTES, CHECK, P(ATTRIBUTES), HR_CHECK_PARAMS & ~P(ATTRIBUTES))                   \
+    X(CHECK_MANY, "check_many", EACH, CHECK, P(REQUESTS), 0)                                                \
+    X(THROTTLE, "throttle", KEY, CHECK, P(KEY) | P(RATE),                                                   \
+      HR_RULE_PARAMS | P(COST) | P(PEEK) | P(ID) | P(ID_TTL_MS) | P(MAX_WAIT_MS))                           \
+    X(RELEASE, "release", LEASE, CHECK, P(LEASE), 0)                                                        \
+    X(RENEW, "renew", LEASE, CHECK, P(LEASE), 0)                                                            \
+    X(REFUND, "refund", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(COST),                                         \
+      HR_ADJUST_PARAMS | P(AGE_MS) | P(DELAY_LEFT_MS) | P(STATUS))                                          \
+    X(LIMITS_LIST, "limits.list", NONE, READ, 0, 0)                                                         \
+    X(LIMITS_GET, "limits.get", NONE, READ, P(NAME), 0)                                                     \
+    X(LIMITS_PUT, "limits.put", NONE, ADMIN, P(NAME), 0)                                                    \
+    X(LIMITS_DELETE, "limits.delete", NONE, ADMIN, P(NAME), 0)                                              \
+    X(MEMBERS, "members", NONE, READ, 0, P(PARTITIONS))                                                     \
+    X(MEMBERS_FORGET, "members.forget", NONE, ADMIN, P(NAME), 0)                                            \
+    X(REGIONS_REMOVE, "regions.remove", NONE, ADMIN, P(NAME), 0)                                            \
+    X(STATUS, "status", NONE, READ, 0, 0)                                                                   \
+    X(HOT_KEYS, "hot_keys", NONE, READ, 0, 0)                                                               \
+    X(CHAOS_CLOCK, "chaos.clock", NONE, ADMIN, 0, P(STEADY_OFFSET_MS) | P(WALL_OFFSET_MS))                  \
+    X(PEER, "peer", NONE, PEER, 0, 0)                                                                       \
+    X(CHARGE, "charge", ATTRIBUTES, CHECK, P(ATTRIBUTES), HR_ADJUST_PARAMS | P(COST))                       \
+    X(RESET, "reset", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(LIMITS), 0)                                      \
+    X(REPORT, "report", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(STATUS),                                       \
+      P(ID) | P(ID_TTL_MS) | P(COST) | P(KEY_COSTS) | P(LIMITS) | P(AGE_MS) | HR_PATH_PARAMS)               \
+    X(SIGNALS_SET, "signals.set", NONE, ADMIN, P(NAME) | P(VALUE), 0)                                       \
+    X(LISTS_ADD, "lists.add", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                                     \
+    X(LISTS_REMOVE, "lists.remove", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                               \
+    X(AUTH, "auth", NONE, ANY, P(TOKEN), 0)                                                                 \
+    X(EXPLAIN, "explain", NONE, READ, P(ATTRIBUTES), P(COST) | P(DETAIL) | P(MAX_WAIT_MS) | HR_PATH_PARAMS) \
+    X(AUDIT_SEARCH, "audit.search", NONE, ADMIN, 0, 0)                                                      \
+    X(LIMITS_PUT_MANY, "limits.put_many", NONE, ADMIN, P(ITEMS), 0)                                         \
+    X(LIMITS_REVERT, "limits.revert", NONE, ADMIN, P(NAME), 0)                                              \
+    X(LIMITS_DIFF, "limits.diff", NONE, ADMIN, P(TEXT), P(LISTS_DIGEST))                                    \
+    X(RELOAD, "reload", NONE, ADMIN, 0, 0)                                                                  \
+    X(BACKUP_BEGIN, "backup.begin", NONE, ADMIN, 0, 0)                                                      \
+    X(RESTORE_BEGIN, "restore.begin", NONE, ADMIN, 0, 0)                                                    \
+    X(BACKUP_STEP, "backup.step", NONE, ADMIN, P(DATA), 0)                                                  \
+    X(PLACEMENT, "placement", NONE, CHECK, 0, 0)                                                            \
+    X(OVERRIDES_SET, "overrides.set", NONE, ADMIN, P(LIMIT) | P(AMOUNT), P(ATTRIBUTES) | P(TTL) | P(NOTE))  \
+    X(OVERRIDES_SET_MANY, "overrides.set_many", NONE, ADMIN, P(ITEMS), 0)                                   \
+    X(OVERRIDES_GET, "overrides.get", NONE, READ, 0, P(LIMIT) | P(ATTRIBUTES) | P(ID))                      \
+    X(OVERRIDES_DELETE, "overrides.delete", NONE, ADMIN, 0, P(LIMIT) | P(ATTRIBUTES) | P(ID))               \
+    X(OVERRIDES_LIST, "overrides.list", NONE, READ, 0, P(LIMIT) | P(AFTER) | P(COUNT_MAX))                  \
+    X(USAGE, "usage", ATTRIBUTES, READ, P(ATTRIBUTES), P(LIMITS) | HR_PATH_PARAMS)                          \
+    X(REGIONS_RECOVER, "regions.recover", NONE, ADMIN, P(NAME), P(KEEP_SHARES))                             \
     X(INCIDENTS, "incidents", NONE, READ, 0, 0)
 
 /* Methods that take a throttle's `key` in place of `attributes`: required and optional parameters of that form. */

@@ -961,6 +961,7 @@ struct hr_request hr_params_request(const struct hr_params *params, uint64_t ser
         .cost_from = params->cost_from,
         .full_path = params->full_path,
         .other_full_path = params->other_full_path,
+        .written = {params->written_path, params->written_full_path},
         .actuals = params->actuals,
         .actual_count = params->actual_count,
         .invalid = params->invalid,

@@ -149,7 +149,9 @@ enum hr_param_trait {
     X(ACTUAL, "actual", actual_count, actuals, (1, HR_ATTRIBUTES_MAX), 0, 4, 0)                               \
     X(DELAY_LEFT_MS, "delay_left_ms", delay_left_ms, age, (0, UINT32_MAX), 0, 4, HR_HINT)                     \
     X(KEEP_SHARES, "keep_shares", keep_shares, flag, (), false, 4, 0)                                         \
-    X(STARTS, "starts", starts, starts, (), HR_STARTS_CLOCK, 5, 0)
+    X(STARTS, "starts", starts, starts, (), HR_STARTS_CLOCK, 5, 0)                                            \
+    X(WRITTEN_PATH, "written_path", written_path, path, (), HR_SPAN(""), 6, HR_HINT)                          \
+    X(WRITTEN_FULL_PATH, "written_full_path", written_full_path, path, (), HR_SPAN(""), 6, HR_HINT)
 
 #define HR_PARAM_ENUM(name, ...) HR_PARAM_##name,
 enum hr_param { HR_PARAM_LIST(HR_PARAM_ENUM) HR_PARAM_COUNT };

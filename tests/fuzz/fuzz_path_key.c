@@ -20,7 +20,8 @@ static bool key_of(struct hr_span pattern, struct hr_span path, char *room, stru
     char again[HR_ATTRIBUTE_VALUE_BYTES_MAX];
     const struct hr_declared_attribute declared = {.of = HR_SPAN("path"), .match = pattern, .fold_case = true};
     const struct hr_attribute sent = {HR_SPAN("path"), path};
-    if (!hr_path_key_of(&declared, &(struct hr_request){.attributes = &sent, .attribute_count = 1}, room, ret_key)) {
+    const struct hr_request request = {.attributes = &sent, .attribute_count = 1};
+    if (!hr_path_key_of(&declared, &request, request.written, room, ret_key)) {
         return false;
     }
     require(hr_attribute_value_is_valid(*ret_key));

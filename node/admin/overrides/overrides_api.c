@@ -23,9 +23,12 @@ static bool has(const struct hr_params *params, enum hr_param param)
 
 static struct hr_override_request request_of(const struct hr_params *params)
 {
-    return (struct hr_override_request){params->limit_name, params->attributes, params->attribute_count,
-                                        params->amount,     params->ttl_ns,     params->note,
-                                        HR_SPAN("")};
+    return (struct hr_override_request){.limit = params->limit_name,
+                                        .attributes = params->attributes,
+                                        .attribute_count = params->attribute_count,
+                                        .amount = params->amount,
+                                        .ttl_ns = params->ttl_ns,
+                                        .note = params->note};
 }
 
 /* Packs the error, and returns false. */

@@ -65,8 +65,8 @@ class PathKeys(case.Case):
         return self.dice.choice(self.cluster.running()).ask("check", attributes={"path": path, "order": 9}, **params)
 
     def test_all(self):
-        for part in (self.doors_share_one_counter, self.readings_of_middleware, self.commands, self.offline,
-                     self.a_new_pattern_keeps_the_counts, self.a_spent_order_stays_spent):
+        for part in (self.doors_share_one_counter, self.readings_of_middleware, self.written_paths, self.commands,
+                     self.offline, self.a_new_pattern_keeps_the_counts, self.a_spent_order_stays_spent):
             with self.subTest(part.__name__):
                 part()
 
@@ -90,6 +90,28 @@ class PathKeys(case.Case):
             self.check("/21", full_path="/orders/21", other_path="/20/../21", other_full_path="/orders/20/../21")
         with self.assertRaisesRegex(rpc.Refused, "two values"):
             self.nodes[0].ask("check", attributes={"order": 9}, invalid_attributes={"path": "two values"})
+
+    def written_paths(self):
+        for order in (f"Ab{i}" for i in range(12)):  # enough for every node to own some
+            path, written = f"/orders/{order.lower()}", f"/Orders/{order}/"
+            routed = {"attributes": {"path": path}, "written_path": written}
+            mounted = {"attributes": {"path": "/"}, "full_path": path, "written_full_path": written}
+            self.assertEqual(forward_auth(self.nodes[0], written), 200)
+            for node in self.nodes:
+                node.ask("check", id=order, **routed)  # counts once
+                node.ask("check", other_path=written, **routed)
+                node.ask("charge", cost=10, **mounted)
+                node.ask("refund", cost=2, **routed)
+                node.ask("report", status=500, **mounted)
+            self.assertEqual((self.used(order), self.used(order.lower())), ({1 + 1 + 3 * (1 + 10 - 2)}, {0}))
+            self.assertEqual(self.nodes[0].ask("usage", **mounted)["limits"][0]["used"], 29)
+        self.command("override", "set", "per-order", "0", f"order={order}")
+        cluster.until("the override holds", lambda: not self.nodes[0].ask("check", **routed)["allowed"])
+        explained = self.nodes[0].ask("explain", **routed)
+        self.assertEqual(explained["attributes"], {"path": path, "order": order})
+        self.assertEqual(explained["limits"][0]["run_time_override"]["amount"], 0)
+        with self.assertRaisesRegex(rpc.Refused, "two readings"):
+            self.check("/orders/b", written_path="/orders/B", other_path="/orders/a/../b")
 
     def commands(self):
         self.check("/orders/30", cost=QUOTA)

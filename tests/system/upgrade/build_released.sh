@@ -1,7 +1,7 @@
 #!/bin/sh
 # build_released.sh FOLDER VERSION: builds the releases of a version from this repository's history. For 0.1.0, 73447fd
 # goes to FOLDER and 71c0c58 to FOLDER/level-two. For 0.2.0, 0a5154af goes to FOLDER/level-three and 9243b2af to
-# FOLDER/level-four.
+# FOLDER/level-four. For 0.3.0, 8bbea850 goes to FOLDER/level-five.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/../../.." && pwd)
 folder=${1:?usage: build_released.sh FOLDER VERSION}
@@ -29,8 +29,11 @@ case ${2:-} in
     build 0a5154af "$folder/level-three" headroom
     build 9243b2af "$folder/level-four" headroom
     ;;
+0.3.0)
+    build 8bbea850 "$folder/level-five"
+    ;;
 *)
-    echo "VERSION is 0.1.0 or 0.2.0" >&2
+    echo "VERSION is 0.1.0, 0.2.0 or 0.3.0" >&2
     exit 2
     ;;
 esac

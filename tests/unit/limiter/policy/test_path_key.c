@@ -27,7 +27,7 @@ static void expect(struct row row, bool folds_case)
         .attributes = &path, .attribute_count = 1, .full_path = hr_span_of(row.full_path != NULL ? row.full_path : "")};
     struct hr_span value = HR_SPAN("none");
     assert_null(hr_path_pattern_fault(declared.match));
-    bool matches = hr_path_key_of(&declared, &request, room, &value);
+    bool matches = hr_path_key_of(&declared, &request, request.written, room, &value);
     if (matches != (row.value != NULL) || (row.value != NULL && !hr_span_equal(value, hr_span_of(row.value)))) {
         fail_msg("%s takes \"%.*s\" from %s", row.pattern, (int)value.bytes, value.at, row.path);
     }

@@ -1,0 +1,41 @@
+"""What waits for the last node of release 0.3.0."""
+import case
+import cluster
+from releases import install, released, upgrade
+
+FILE = """attributes: {tenant: {of: path, match: "/t/{}/*"}}
+limits:
+  - {name: per-tenant, key: [tenant], quota: 100/year}
+  - {name: per-user, key: [user], quota: 100/year}
+"""
+
+
+class LevelFive(case.Case):
+    def setUp(self):
+        super().setUp()
+        self.cluster = self.region(FILE, deadline="5s")
+        self.old, *self.new = self.cluster.nodes
+        install(self.cluster, released("level-five"))
+        self.old.start()
+        install(self.cluster)
+        cluster.start_all(self.new)
+        self.cluster.settle()
+
+    def spend(self, tenant):
+        """Six units, with one owner and with several. Returns the usage of the written key and of its lower case."""
+        for node in self.new:
+            for user in ({}, {"user": tenant}):
+                params = {"attributes": {"path": f"/t/{tenant.lower()}", **user}, "written_path": f"/t/{tenant}"}
+                self.assertTrue(node.ask("check", cost=2, **params)["allowed"])
+            node.ask("refund", cost=1, **params)
+        return [self.old.ask("usage", attributes={"tenant": key})["limits"][0]["used"]
+                for key in (tenant, tenant.lower())]
+
+    def test_a_key_has_one_counter_before_and_after(self):
+        self.assertEqual([self.spend(f"Ab{i}") for i in range(20)], [[0, 6]] * 20)
+        upgrade(self.old)
+        self.assertEqual([self.spend(f"Cd{i}") for i in range(20)], [[6, 0]] * 20)
+
+
+if __name__ == "__main__":
+    case.main()
