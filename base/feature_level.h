@@ -38,6 +38,7 @@ enum {
     HR_LEVEL_REFUND_ON = 5,   /* refund_on is refused */
 
     HR_LEVEL_WRITTEN_PATH = 6, /* all nodes ignore written_path and written_full_path */
+    HR_LEVEL_INTEGER = 6,      /* an attribute with `type: integer` is refused */
 };
 
 #endif

@@ -1,3 +1,4 @@
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -48,6 +49,8 @@ struct run {
     struct hr_sink *sink;
     struct hr_summary *summary; /* these two NULL: print the answers */
     struct hr_diff *diff;
+    uint64_t refused_count; /* lines of an access log that a gateway would answer with 400 */
+    struct hr_problem first_refusal;
     struct hr_problem problem;
 };
 
@@ -172,6 +175,13 @@ static enum hr_err run_op(struct run *run, const struct engine *engine, const st
     return hr_replay_run(engine->replay, &report, &reported, &run->problem);
 }
 
+/* The end user writes the path, so one that is refused is no fault of the log. */
+static bool is_refused_path(const struct run *run, const struct engine *engine, const struct hr_op *op, enum hr_err err)
+{
+    return err == HR_E_INVALID && run->options.format.is_access_log &&
+           hr_replay_stage(engine->replay, &op->request)->non_integers != 0;
+}
+
 static bool compare(struct run *run, const struct hr_op *op, const struct hr_decision *decision)
 {
     struct hr_replay_outcome old;
@@ -180,7 +190,7 @@ static bool compare(struct run *run, const struct hr_op *op, const struct hr_dec
     if (err == HR_E_INVALID && decision == NULL) {
         return true; /* it names a limit, list or signal that only the new file has */
     }
-    if (err != HR_OK) {
+    if (err != HR_OK && !is_refused_path(run, &run->old, op, err)) {
         const struct hr_problem cause = run->problem;
         hr_problem_what(&run->problem, "under %s: %s", run->options.against_path, cause.what);
         return false;
@@ -191,7 +201,8 @@ static bool compare(struct run *run, const struct hr_op *op, const struct hr_dec
     if (!decision->allowed) {
         hr_denier_find(decision, hr_replay_stage(run->engine.replay, &op->request), &denier);
     }
-    return hr_diff_count(run->diff, old.decision->allowed, decision->allowed ? NULL : &denier, op->request.serial) ||
+    const bool was_allowed = err == HR_OK && old.decision->allowed;
+    return hr_diff_count(run->diff, was_allowed, decision->allowed ? NULL : &denier, op->request.serial) ||
            hr_problem_set(&run->problem, "", "no memory");
 }
 
@@ -216,8 +227,15 @@ static bool print_answer(struct run *run, const struct hr_op *op, const struct h
 static bool answer(struct run *run, const struct hr_op *op)
 {
     struct hr_replay_outcome outcome;
-    if (run_op(run, &run->engine, op, &outcome) != HR_OK ||
-        (run->diff != NULL && !compare(run, op, outcome.decision))) {
+    const enum hr_err err = run_op(run, &run->engine, op, &outcome);
+    if (is_refused_path(run, &run->engine, op, err)) {
+        if (run->refused_count++ == 0) {
+            run->first_refusal = run->problem;
+            hr_input_where(run->input, op->request.serial, &run->first_refusal);
+        }
+        return true;
+    }
+    if (err != HR_OK || (run->diff != NULL && !compare(run, op, outcome.decision))) {
         hr_input_where(run->input, op->request.serial, &run->problem);
         return false;
     }
@@ -273,6 +291,12 @@ static void print_totals(const struct run *run)
     uint32_t count = hr_input_warnings(run->input, warnings);
     for (uint32_t i = 0; i < count; i++) {
         (void)hr_cmd_fail(&warnings[i]); /* prints it; the exit status stays */
+    }
+    if (run->refused_count > 0) {
+        struct hr_problem warning = run->first_refusal;
+        hr_problem_what(&warning, "warning: lines that would get 400 were skipped: %" PRIu64 "; in the first, %s",
+                        run->refused_count, run->first_refusal.what);
+        (void)hr_cmd_fail(&warning);
     }
     if (run->options.format.is_access_log) {
         print_notes(run);

@@ -63,10 +63,9 @@ static enum hr_err match_staged(struct hr_limiter *limiter, const struct hr_requ
     struct hr_resolver *resolver = limiter->resolver;
     resolver->match.count = 0;
     stage(limiter, request);
-    const struct hr_attribute *invalid =
-        request->invalid_count == 0 ? NULL : hr_invalid_in_use(limiter->set, &resolver->staged, request);
-    if (invalid != NULL) {
-        return hr_resolve_refuse(limiter, "", invalid->value, "");
+    if (hr_has_invalid(&resolver->staged, request) &&
+        hr_invalid_in_use(limiter->set, &resolver->staged, request, &resolver->fault)) {
+        return HR_E_INVALID;
     }
     resolver->rule = rule_for(&resolver->staged, request->purpose);
     bool is_decided = resolver->rule != NULL && resolver->rule->action != HR_ACCESS_REQUIRE_LIMIT;
@@ -226,10 +225,17 @@ static enum hr_err find_named(struct hr_limiter *limiter, struct hr_span name, u
     return HR_OK;
 }
 
+/* For an attribute that the staged request lacks. `if_missing` ends the message if the request has not given it. */
+static enum hr_err refuse_absent(struct hr_limiter *limiter, struct hr_span name, const char *if_missing)
+{
+    const bool is_given = hr_staged_is_non_integer(&limiter->resolver->staged, limiter->set->policy, name);
+    return hr_resolve_refuse(limiter, "attribute ", name, is_given ? HR_NOT_INTEGER_TEXT : if_missing);
+}
+
 static enum hr_err require_tenant(struct hr_limiter *limiter, const struct hr_limit *limit)
 {
     return limit->shard_by.bytes > 0 && hr_staged_key(&limiter->resolver->staged, limit->shard_by) == NULL
-               ? hr_resolve_refuse(limiter, "attribute ", limit->shard_by, " is the limit's shard_by, but is missing")
+               ? refuse_absent(limiter, limit->shard_by, " is the limit's shard_by, but is missing")
                : HR_OK;
 }
 
@@ -240,7 +246,7 @@ static enum hr_err identify_by_key(struct hr_limiter *limiter, struct hr_touched
     for (uint32_t i = 0; i < touched->limit->key_count; i++) {
         const struct hr_span *value = hr_staged_key_of(&resolver->staged, touched->limit, touched->limit->key[i]);
         if (value == NULL) {
-            return hr_resolve_refuse(limiter, "attribute ", touched->limit->key[i], " is in the key, but is missing");
+            return refuse_absent(limiter, touched->limit->key[i], " is in the key, but is missing");
         }
         hr_key_text_add(&text, *value);
     }

@@ -66,6 +66,29 @@ int hr_decimal_compare(struct hr_span a, struct hr_span b)
     return left.sign * order;
 }
 
+struct hr_span hr_decimal_plain(struct hr_span text, char *room)
+{
+    if (!hr_decimal_is_valid(text) || text.at[sign_bytes(text)] == '.') {
+        return text;
+    }
+    const struct parts parts = parts_of(text);
+    if (parts.fraction.bytes > 0) {
+        return text;
+    }
+    const struct hr_span digits = parts.sign == 0 ? HR_SPAN("0") : parts.whole;
+    const size_t minus = parts.sign < 0;
+    memmove(room + minus, digits.at, digits.bytes);
+    memset(room, '-', minus);
+    return (struct hr_span){room, minus + digits.bytes};
+}
+
+bool hr_decimal_is_integer(struct hr_span text)
+{
+    return hr_decimal_is_valid(text) && memchr(text.at, '.', text.bytes) == NULL &&
+           hr_decimal_compare(text, HR_SPAN("-9223372036854775808")) >= 0 &&
+           hr_decimal_compare(text, HR_SPAN("18446744073709551615")) <= 0;
+}
+
 struct hr_span hr_decimal_text(uint64_t number, uint64_t scale, char buffer[HR_DECIMAL_TEXT_BYTES])
 {
     size_t bytes = 1;

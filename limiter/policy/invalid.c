@@ -4,18 +4,23 @@ struct search {
     const struct hr_policy *policy;
     const struct hr_staged *staged;
     const struct hr_request *request;
-    const struct hr_attribute *found;
+    struct hr_attribute found; /* the value is the sender's reason, or empty for a non-integer. No name: none yet */
 };
 
 /* True, and noted in `found`, if the attribute is invalid or derived from one that is. */
 static bool is_invalid(struct search *search, struct hr_span name)
 {
-    const struct hr_declared_attribute *declared =
-        search->policy == NULL ? NULL : hr_policy_attribute(search->policy, name);
-    name = declared != NULL && declared->of.bytes > 0 ? declared->of : name;
+    if (hr_staged_is_non_integer(search->staged, search->policy, name)) {
+        search->found = (struct hr_attribute){name, HR_SPAN("")};
+        return true;
+    }
+    const struct hr_declared_attribute *declared = hr_policy_attribute(search->policy, name);
+    if (declared != NULL && declared->of.bytes > 0) {
+        name = declared->of;
+    }
     for (uint32_t i = 0; i < search->request->invalid_count; i++) {
         if (hr_span_equal(search->request->invalid[i].name, name)) {
-            search->found = &search->request->invalid[i];
+            search->found = search->request->invalid[i];
             return true;
         }
     }
@@ -36,14 +41,15 @@ static bool may_hold(struct search *search, struct hr_when when)
     return true;
 }
 
-static const struct hr_attribute *used_by(struct search search, const struct hr_limit *limit)
+static struct hr_attribute used_by(struct search search, const struct hr_limit *limit)
 {
+    const struct hr_attribute none = {0};
     if (limit->mode != HR_ENFORCE || !may_hold(&search, (struct hr_when){limit->when, limit->when_count})) {
-        return NULL;
+        return none;
     }
     for (uint32_t i = 0; i < limit->key_count; i++) {
         if (!is_invalid(&search, limit->key[i]) && hr_staged_value(search.staged, limit->key[i]) == NULL) {
-            return NULL;
+            return none;
         }
     }
     bool is_chosen = false; /* of costs and overrides, the first match applies */
@@ -64,10 +70,8 @@ static const struct hr_attribute *used_by(struct search search, const struct hr_
     return search.found;
 }
 
-const struct hr_attribute *hr_invalid_in_use(const struct hr_limit_set *set, const struct hr_staged *staged,
-                                             const struct hr_request *request)
+static struct hr_attribute find_in_use(const struct hr_limit_set *set, struct search search)
 {
-    struct search search = {set->policy, staged, request, NULL};
     for (uint32_t i = 0; set->policy != NULL && i < set->policy->rule_count; i++) {
         const struct hr_access_rule *rule = &set->policy->rules[i];
         if (may_hold(&search, rule->when)) {
@@ -77,8 +81,27 @@ const struct hr_attribute *hr_invalid_in_use(const struct hr_limit_set *set, con
             break;
         }
     }
-    for (uint32_t i = 0; i < set->limit_count && search.found == NULL; i++) {
-        search.found = hr_request_selects(request, &set->limits[i]) ? used_by(search, &set->limits[i]) : NULL;
+    for (uint32_t i = 0; i < set->limit_count && search.found.name.bytes == 0; i++) {
+        if (hr_request_selects(search.request, &set->limits[i])) {
+            search.found = used_by(search, &set->limits[i]);
+        }
     }
     return search.found;
+}
+
+bool hr_invalid_in_use(const struct hr_limit_set *set, const struct hr_staged *staged, const struct hr_request *request,
+                       struct hr_request_fault *ret_fault)
+{
+    const struct hr_attribute found =
+        find_in_use(set, (struct search){.policy = set->policy, .staged = staged, .request = request});
+    if (found.name.bytes == 0) {
+        return false;
+    }
+    if (found.value.bytes > 0) {
+        hr_request_fault_set(ret_fault, &found.value, 1);
+    } else {
+        const struct hr_span parts[] = {HR_SPAN("attribute "), found.name, HR_SPAN(HR_NOT_INTEGER_TEXT)};
+        hr_request_fault_set(ret_fault, parts, sizeof(parts) / sizeof(parts[0]));
+    }
+    return true;
 }

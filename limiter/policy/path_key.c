@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "limiter/policy/decimal.h"
 #include "limiter/policy/fold.h"
 
 /* Doors cut a long path. Together these stay below the cut, so that padding cannot push a segment beyond it. */
@@ -104,23 +105,6 @@ static struct hr_span decode(struct hr_span text, char *room)
     return (struct hr_span){room, used};
 }
 
-/* +007.0 becomes 7. Other text stays. The text may lie in `room`. */
-static struct hr_span plain_number(struct hr_span text, char *room)
-{
-    const size_t sign = leading(text, "+-");
-    struct hr_span digits = before(after(text, sign), '.');
-    const struct hr_span fraction = after(text, sign + digits.bytes);
-    if (sign > 1 || digits.bytes == 0 || leading(digits, "0123456789") < digits.bytes ||
-        (fraction.bytes > 0 && leading(after(fraction, 1), "0") < fraction.bytes - 1)) {
-        return text;
-    }
-    digits = after(digits, leading((struct hr_span){digits.at, digits.bytes - 1}, "0"));
-    const size_t minus = text.at[0] == '-' && digits.at[0] != '0';
-    memmove(room + minus, digits.at, digits.bytes);
-    memset(room, '-', minus);
-    return (struct hr_span){room, minus + digits.bytes};
-}
-
 /* The value ends before `stop` or a NUL. Escapes that do not decode to UTF-8 stay. */
 static struct hr_span normal(struct hr_span text, char stop, bool folds_case, char *room)
 {
@@ -128,7 +112,7 @@ static struct hr_span normal(struct hr_span text, char stop, bool folds_case, ch
     hr_assert(text.bytes <= sizeof(decoded));
     struct hr_span value = before(before(decode(text, decoded), '\0'), stop);
     value = hr_trim(hr_attribute_value_is_valid(value) ? value : before(text, stop));
-    value = plain_number(folds_case ? hr_fold_case(value, room) : value, room);
+    value = hr_decimal_plain(folds_case ? hr_fold_case(value, room) : value, room);
     memmove(room, value.at, value.bytes);
     return (struct hr_span){room, value.bytes};
 }
@@ -154,6 +138,17 @@ static struct hr_span without_hash(struct hr_span path)
     return has_hash ? (struct hr_span){path.at, start} : path;
 }
 
+/* True for a segment such as `me`, `v2` or `@me`, which no parser of decimal numbers accepts. Text that is not ASCII
+ * may be digits of another script. */
+static bool is_word(struct hr_span value)
+{
+    bool may_have_digit = false;
+    for (size_t i = 0; i < value.bytes; i++) {
+        may_have_digit |= (value.at[i] >= '0' && value.at[i] <= '9') || (uint8_t)value.at[i] >= 0x80;
+    }
+    return value.bytes > 0 && (!may_have_digit || ((value.at[0] | 0x20) >= 'a' && (value.at[0] | 0x20) <= 'z'));
+}
+
 static bool find(const struct hr_declared_attribute *declared, struct hr_span path, char *room,
                  struct hr_span *ret_value)
 {
@@ -172,15 +167,19 @@ static bool find(const struct hr_declared_attribute *declared, struct hr_span pa
             return false;
         }
         if ((is_star || is_value(part)) && left.at - path.at > WILDCARD_END_MAX) {
-            value = HR_SPAN("(too long)");
-            break;
+            *ret_value = normal(HR_SPAN("(too long)"), '\0', false, room);
+            return true;
         }
         if (is_value(part)) {
             value = segment;
             stop = (char)(part.bytes > 2 ? part.at[2] : '\0');
         }
     }
-    *ret_value = normal(value, stop, declared->fold_case, room);
+    value = normal(value, stop, declared->fold_case, room);
+    if (declared->is_integer && is_word(value)) {
+        return false;
+    }
+    *ret_value = value;
     return true;
 }
 

@@ -2,6 +2,7 @@
  *
  * A pattern is a list of segments. `{}` is the value, `{}.*` the value before an optional suffix, `*` any one segment,
  * and a last `*` any number of segments, or none. Other segments match in either case. Empty ones do not count.
+ * For an attribute of type integer, `{}` does not match a word such as `me`, which names another route.
  *
  * Thread: any. Pure. Time: linear in the pattern and the path. Each `room` has HR_ATTRIBUTE_VALUE_BYTES_MAX. */
 #ifndef HR_LIMITER_POLICY_PATH_KEY_H

@@ -33,7 +33,7 @@ struct hr_geoip {
 /* One entry of `attributes`. */
 struct hr_declared_attribute {
     struct hr_span name;
-    bool is_ip, fold_case, trim;
+    bool is_ip, is_integer, fold_case, trim;
     uint8_t v4_prefix, v6_prefix; /* is_ip: prefix length used in keys; 32 and 128 for the whole address */
     struct hr_span of;            /* derived: the attribute that it is derived from; else empty */
     struct hr_geoip geoip;        /* derived from an address */

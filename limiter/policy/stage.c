@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/inline.h"
+#include "limiter/policy/decimal.h"
 #include "limiter/policy/fold.h"
 #include "limiter/policy/match.h"
 #include "limiter/policy/path_key.h"
@@ -20,6 +21,18 @@ static const struct hr_span *value_among(const struct hr_attribute *attributes, 
 const struct hr_span *hr_staged_value(const struct hr_staged *staged, struct hr_span name)
 {
     return value_among(staged->attributes, staged->attribute_count, name);
+}
+
+static uint32_t bit_of(const struct hr_policy *policy, const struct hr_declared_attribute *declared)
+{
+    _Static_assert(HR_DECLARED_ATTRIBUTES_MAX <= 32, "a set of declared attributes needs a wider type");
+    return UINT32_C(1) << (declared - policy->attributes);
+}
+
+bool hr_staged_is_non_integer(const struct hr_staged *staged, const struct hr_policy *policy, struct hr_span name)
+{
+    const struct hr_declared_attribute *declared = hr_policy_attribute(policy, name);
+    return declared != NULL && (staged->non_integers & bit_of(policy, declared)) != 0;
 }
 
 const struct hr_span *hr_staged_second(const struct hr_staged *staged, struct hr_span name)
@@ -119,6 +132,17 @@ static void add_address(struct hr_staged *staged, const struct hr_declared_attri
     add(staged, (struct hr_attribute){declared->name, text}, key);
 }
 
+/* A number in the value is in plain digits already. */
+static void add_integer(struct hr_staged *staged, const struct hr_policy *policy,
+                        const struct hr_declared_attribute *declared, struct hr_span value)
+{
+    if (hr_decimal_is_integer(value)) {
+        add(staged, (struct hr_attribute){declared->name, value}, value);
+    } else {
+        staged->non_integers |= bit_of(policy, declared);
+    }
+}
+
 /* A value of type ip that is not an address is kept as text, so that it is still limited. */
 static void add_normalized(struct hr_staged *staged, const struct hr_declared_attribute *declared, struct hr_span value,
                            char *buffer)
@@ -145,7 +169,12 @@ static void add_sent(struct hr_staged *staged, const struct hr_policy *policy, c
         struct hr_attribute attribute = request->attributes[i];
         const struct hr_declared_attribute *declared = hr_policy_attribute(policy, attribute.name);
         if (declared != NULL && declared->of.bytes == 0) {
-            add_normalized(staged, declared, attribute.value, staged->texts[declared - policy->attributes]);
+            char *buffer = staged->texts[declared - policy->attributes];
+            if (declared->is_integer) {
+                add_integer(staged, policy, declared, hr_decimal_plain(hr_trim(attribute.value), buffer));
+            } else {
+                add_normalized(staged, declared, attribute.value, buffer);
+            }
         } else if (declared == NULL && !is_signal(policy, attribute.name)) {
             add(staged, attribute, attribute.value);
         }
@@ -166,8 +195,9 @@ static void add_location(struct hr_staged *staged, const struct hr_declared_attr
 }
 
 /* A reset or a reading names a key, so it may give the segment in place of a path. */
-HR_APART static void add_segment(struct hr_staged *staged, const struct hr_declared_attribute *declared,
-                                 const struct hr_request *request, char *buffer)
+HR_APART static void add_segment(struct hr_staged *staged, const struct hr_policy *policy,
+                                 const struct hr_declared_attribute *declared, const struct hr_request *request,
+                                 char *buffer)
 {
     const struct hr_span *given = request->purpose >= HR_FOR_RESET
                                       ? value_among(request->attributes, request->attribute_count, declared->name)
@@ -175,10 +205,15 @@ HR_APART static void add_segment(struct hr_staged *staged, const struct hr_decla
     const bool ignores_written = staged->live != NULL && staged->live->ignores_written_paths;
     const struct hr_written_paths written = ignores_written ? (struct hr_written_paths){0} : request->written;
     struct hr_span value;
-    if (hr_path_key_of(declared, request, written, buffer, &value)) {
-        add(staged, (struct hr_attribute){declared->name, value}, value);
-    } else if (given != NULL) {
+    if (!hr_path_key_of(declared, request, written, buffer, &value)) {
+        if (given == NULL) {
+            return;
+        }
         value = hr_path_key_normal(*given, declared->fold_case, buffer);
+    }
+    if (declared->is_integer) {
+        add_integer(staged, policy, declared, value);
+    } else {
         add(staged, (struct hr_attribute){declared->name, value}, value);
     }
 }
@@ -231,6 +266,7 @@ void hr_stage_run(const struct hr_policy *policy, const struct hr_request *reque
 {
     ret_staged->live = live;
     ret_staged->now = now;
+    ret_staged->non_integers = 0;
     if (policy == NULL || (policy->attribute_count == 0 && policy->signal_count == 0)) {
         ret_staged->attributes = ret_staged->keys = request->attributes;
         ret_staged->attribute_count = request->attribute_count;
@@ -241,7 +277,7 @@ void hr_stage_run(const struct hr_policy *policy, const struct hr_request *reque
         add_sent(ret_staged, policy, request);
         for (uint32_t i = 0; i < policy->attribute_count; i++) {
             if (policy->attributes[i].match.bytes > 0) {
-                add_segment(ret_staged, &policy->attributes[i], request, ret_staged->texts[i]);
+                add_segment(ret_staged, policy, &policy->attributes[i], request, ret_staged->texts[i]);
             } else if (policy->attributes[i].of.bytes > 0) {
                 add_location(ret_staged, &policy->attributes[i], ret_staged->texts[i]);
             }

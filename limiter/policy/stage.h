@@ -33,6 +33,7 @@ struct hr_staged {
     const struct hr_attribute *attributes; /* as conditions see them */
     const struct hr_attribute *keys;       /* as keys see them: an address is cut to its declared prefix */
     uint32_t attribute_count, second_count;
+    uint32_t non_integers; /* a bit for each declared integer that has another value; it is left out of the above */
     struct hr_attribute seconds[2];
     const struct hr_span *get;         /* the second value of HEAD; else NULL */
     const struct hr_access_rule *rule; /* the first that matches; NULL: none */
@@ -58,6 +59,9 @@ void hr_stage_run(const struct hr_policy *policy, const struct hr_request *reque
 
 /* NULL: the request has no such attribute. */
 const struct hr_span *hr_staged_value(const struct hr_staged *staged, struct hr_span name);
+
+/* True if the attribute has the type integer, and the request gives it another value. policy may be NULL. */
+bool hr_staged_is_non_integer(const struct hr_staged *staged, const struct hr_policy *policy, struct hr_span name);
 
 /* NULL: the attribute has no second value. */
 const struct hr_span *hr_staged_second(const struct hr_staged *staged, struct hr_span name);

@@ -75,7 +75,8 @@ static void add_policy(uint64_t *sum, const struct hr_policy *policy)
         if (attribute->match.bytes > 0) { /* other files keep the version that earlier releases give them */
             add_text(sum, attribute->match);
         }
-        add_number(sum, 4U * attribute->is_ip + 2U * attribute->fold_case + attribute->trim);
+        add_number(sum,
+                   8U * attribute->is_integer + 4U * attribute->is_ip + 2U * attribute->fold_case + attribute->trim);
         add_number(sum, 256U * attribute->v4_prefix + attribute->v6_prefix);
     }
     for (uint32_t i = 0; i < policy->signal_count; i++) {

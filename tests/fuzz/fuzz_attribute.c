@@ -1,5 +1,6 @@
 /* Feeds arbitrary bytes to what normalizes and compares an attribute's value. A normal form must be its own. */
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,6 +29,24 @@ static void check_address(struct hr_span value)
     }
 }
 
+/* An integer has one spelling, which the C library reads and writes alike. */
+static void check_integer(struct hr_span value)
+{
+    char room[HR_ATTRIBUTE_VALUE_BYTES_MAX], text[32], written[32];
+    const struct hr_span plain = hr_decimal_plain(value, room);
+    if (!hr_decimal_is_integer(plain)) {
+        return;
+    }
+    require(hr_decimal_compare(plain, value) == 0);
+    (void)snprintf(text, sizeof(text), "%.*s", (int)plain.bytes, plain.at);
+    if (text[0] == '-') {
+        (void)snprintf(written, sizeof(written), "%lld", strtoll(text, NULL, 10));
+    } else {
+        (void)snprintf(written, sizeof(written), "%llu", strtoull(text, NULL, 10));
+    }
+    require(hr_span_equal(plain, hr_span_of(written)));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     char once[HR_ATTRIBUTE_VALUE_BYTES_MAX], twice[HR_ATTRIBUTE_VALUE_BYTES_MAX];
@@ -36,6 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
         return 0;
     }
     check_address(value);
+    check_integer(value);
     struct hr_span folded = hr_fold_case(hr_trim(value), once);
     require(folded.bytes <= bytes && hr_attribute_value_is_valid(folded));
     require(hr_span_equal(hr_fold_case(folded, twice), folded));

@@ -1,8 +1,9 @@
 /* A pattern, a newline and a target. A key is a valid value that names itself in a reading, and with fold_case the
- * case of the path does not change it. */
+ * case of the path does not change it. The type integer changes no key, and passes over no number. */
 #include <stdint.h>
 #include <stdlib.h>
 
+#include "limiter/policy/decimal.h"
 #include "limiter/policy/path_key.h"
 #include "node/door/common/common.h"
 
@@ -26,6 +27,12 @@ static bool key_of(struct hr_span pattern, struct hr_span path, char *room, stru
     }
     require(hr_attribute_value_is_valid(*ret_key));
     require(hr_span_equal(*ret_key, hr_path_key_normal(*ret_key, true, again)));
+
+    struct hr_declared_attribute integer = declared;
+    struct hr_span number = HR_SPAN("");
+    integer.is_integer = true;
+    const bool matches = hr_path_key_of(&integer, &request, request.written, again, &number);
+    require(matches ? hr_span_equal(number, *ret_key) : !hr_decimal_is_valid(*ret_key));
     return true;
 }
 

@@ -1,11 +1,7 @@
 # Each order may be changed three times a minute, whoever asks. Its id comes from the path, with or without a suffix such
-# as .json. The application reads 7abc as 7, so a rule denies ids that are not numbers.
+# as .json. The application would read 7abc as 7, so the type makes such a request a 400.
 attributes:
-  order: {of: path, match: "/orders/{}.*/*"}
-
-rules:
-  # Neither a number nor absent.
-  - {name: numeric-ids, when: {order: {not: [{at_least: 0}, {not: "*"}]}}, action: deny}
+  order: {of: path, match: "/orders/{}.*/*", type: integer}
 
 limits:
   - {name: per-order, key: [order], when: {method: [POST, PUT]}, rate: 3/m}

@@ -1,5 +1,14 @@
 #include "node/admin/explain/explain.h"
 
+#include "limiter/policy/invalid.h"
+
+bool hr_explain_is_refused(const struct hr_explain *explain, struct hr_request_fault *ret_fault)
+{
+    const struct hr_limit_set set = {
+        .limits = explain->limits, .limit_count = explain->limit_count, .policy = explain->policy};
+    return hr_invalid_in_use(&set, explain->staged, explain->request, ret_fault);
+}
+
 bool hr_explain_skips_limits(const struct hr_explain *explain)
 {
     return explain->staged->rule != NULL && explain->staged->rule->action != HR_ACCESS_REQUIRE_LIMIT;

@@ -40,6 +40,9 @@ void hr_explain_limit(const struct hr_explain *explain, const struct hr_limit *l
 /* The terms that a check gets: those of the file, with the run-time override. */
 struct hr_terms hr_explained_terms(const struct hr_explained_limit *explained);
 
+/* True if a check is refused because a rule or a limit uses an invalid attribute (limiter/policy/invalid.h). */
+bool hr_explain_is_refused(const struct hr_explain *explain, struct hr_request_fault *ret_fault);
+
 /* True if a rule decides the request, so that no limit applies to it. */
 bool hr_explain_skips_limits(const struct hr_explain *explain);
 

@@ -140,6 +140,10 @@ void hr_explain_pack(const struct hr_explain *explain, struct hr_span text, stru
     for (uint32_t i = 0; i < explain->limit_count; i++) {
         pack_limit(out, explain, &explain->limits[i]);
     }
+    struct hr_request_fault fault;
+    if (hr_explain_is_refused(explain, &fault)) {
+        hr_map_add_text(&map, "error", fault.text);
+    }
     if (text.bytes > 0) {
         hr_map_add_span(&map, "text", text);
     }

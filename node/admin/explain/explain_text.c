@@ -117,9 +117,12 @@ static void print_attributes(FILE *out, const struct hr_explain *explain)
     }
     for (uint32_t i = 0; explain->policy != NULL && i < explain->policy->attribute_count; i++) {
         const struct hr_declared_attribute *a = &explain->policy->attributes[i];
-        if (a->match.bytes > 0 && hr_staged_value(explain->staged, a->name) == NULL) {
-            (void)fprintf(out, "  %.*s is absent: a check has it only if %.*s matches %.*s\n", (int)a->name.bytes,
-                          a->name.at, (int)a->of.bytes, a->of.at, (int)a->match.bytes, a->match.at);
+        if (hr_staged_is_non_integer(explain->staged, explain->policy, a->name)) {
+            (void)fprintf(out, "  %.*s is not an integer, and is left out\n", (int)a->name.bytes, a->name.at);
+        } else if (a->match.bytes > 0 && hr_staged_value(explain->staged, a->name) == NULL) {
+            (void)fprintf(out, "  %.*s is absent: a check has it only if %.*s matches %.*s%s\n", (int)a->name.bytes,
+                          a->name.at, (int)a->of.bytes, a->of.at, (int)a->match.bytes, a->match.at,
+                          a->is_integer ? " with a number" : "");
         }
     }
 }
@@ -328,7 +331,10 @@ void hr_explain_print(const struct hr_explain *explain, FILE *out)
         satisfying += explained.is_touched && hr_limit_satisfies_rule(&explain->limits[i], explain->staged);
     }
     (void)fprintf(out, "touched: %" PRIu32 " of %" PRIu32 " limits\n", touched, explain->limit_count);
-    if (rule != NULL && satisfying == 0) {
+    struct hr_request_fault fault;
+    if (hr_explain_is_refused(explain, &fault)) {
+        (void)fprintf(out, "the request is invalid: %s\n", fault.text);
+    } else if (rule != NULL && satisfying == 0) {
         const char *why =
             enforced == 0 ? ": no enforced limit applies" : ": each enforced limit has an empty value in its key";
         (void)fprintf(out, "%s by rule %.*s%s\n", rule->action == HR_ACCESS_ALLOW ? "allowed" : "denied",

@@ -28,7 +28,8 @@ static uint64_t digest_key(struct hr_limit_in_file in)
     for (uint32_t i = 0; i < in.limit->key_count; i++) {
         const struct hr_declared_attribute *found = hr_policy_attribute(in.policy, in.limit->key[i]);
         const struct hr_declared_attribute *a = found != NULL ? found : &plain;
-        const uint8_t form[] = {a->is_ip, a->fold_case, a->trim, a->is_ip ? a->v4_prefix : 0,
+        const bool respells_numbers = a->is_integer && a->match.bytes == 0; /* a segment has plain digits anyway */
+        const uint8_t form[] = {respells_numbers ? 2 : a->is_ip, a->fold_case, a->trim, a->is_ip ? a->v4_prefix : 0,
                                 a->is_ip ? a->v6_prefix : 0};
         digest = hr_plain_hash(form, sizeof(form), mix_text(mix_text(digest, in.limit->key[i]), a->of));
     }

@@ -55,7 +55,9 @@ bool hr_upgrade_allows_policy(const struct hr_members *members, const struct hr_
     for (uint32_t i = 0; is_allowed && policy != NULL && i < policy->attribute_count; i++) {
         const struct hr_declared_attribute *attribute = &policy->attributes[i];
         const struct feature match = {attribute->match.bytes > 0, HR_LEVEL_PATH_MATCH, "\"match\""};
-        is_allowed = allows(members, attribute->name, match, ret_problem);
+        const struct feature integer = {attribute->is_integer, HR_LEVEL_INTEGER, "\"type: integer\""};
+        is_allowed = allows(members, attribute->name, match, ret_problem) &&
+                     allows(members, attribute->name, integer, ret_problem);
     }
     return is_allowed;
 }

@@ -15,16 +15,18 @@ static const char *const attribute_keys[ATTRIBUTE_KEYS] = {
 
 static bool read_type(struct hr_limits_reader *r, const hr_doc_node *values, struct hr_declared_attribute *attribute)
 {
-    static const char *const types[] = {"text", "ip"};
+    enum { TEXT, IP, INTEGER };
+    static const char *const types[] = {[TEXT] = "text", [IP] = "ip", [INTEGER] = "integer"};
     static const struct hr_doc_keys words = {"type", HR_COUNT_OF(types), types};
-    uint32_t type = 0;
+    uint32_t type = TEXT;
     uint64_t v4_bits = 32, v6_bits = 128;
     if (!hr_limits_read_word(r, values[TYPE], &words, &type) ||
         !hr_limits_read_amount(r, values[V4_PREFIX], "v4_prefix", (struct hr_limits_range){0, 32}, &v4_bits) ||
         !hr_limits_read_amount(r, values[V6_PREFIX], "v6_prefix", (struct hr_limits_range){0, 128}, &v6_bits)) {
         return false;
     }
-    attribute->is_ip = type == 1;
+    attribute->is_ip = type == IP;
+    attribute->is_integer = type == INTEGER;
     attribute->v4_prefix = (uint8_t)v4_bits;
     attribute->v6_prefix = (uint8_t)v6_bits;
     size_t prefix = values[V4_PREFIX] != 0 ? V4_PREFIX : V6_PREFIX;
@@ -44,6 +46,9 @@ static bool read_geoip(struct hr_limits_reader *r, hr_doc_node node, const hr_do
     if (attribute->is_ip) {
         return hr_limits_fault(r, values[TYPE], "\"type: ip\" belongs to the attribute that \"of\" names");
     }
+    if (attribute->is_integer) {
+        return hr_limits_fault(r, values[TYPE], "an attribute with \"geoip\" takes no \"type: integer\"");
+    }
     if (!hr_limits_expect_given(r, node, "geoip", values[OF], "of") ||
         !hr_limits_expect_given(r, node, "geoip", values[FIELD], "field") ||
         !hr_limits_read_attribute(r, values[OF], &attribute->of) ||
@@ -62,8 +67,11 @@ static bool read_geoip(struct hr_limits_reader *r, hr_doc_node node, const hr_do
 static bool read_match(struct hr_limits_reader *r, hr_doc_node node, const hr_doc_node *values,
                        struct hr_declared_attribute *attribute)
 {
-    const size_t stray = attribute->is_ip ? TYPE : values[GEOIP] != 0 ? GEOIP : FIELD;
+    const size_t stray = values[GEOIP] != 0 ? GEOIP : FIELD;
     struct hr_span pattern;
+    if (attribute->is_ip) {
+        return hr_limits_fault(r, values[TYPE], "an attribute with \"match\" takes no type but text or integer");
+    }
     if (values[stray] != 0) {
         return hr_limits_fault(r, values[stray], "an attribute with \"match\" takes no %s", attribute_keys[stray]);
     }
@@ -103,6 +111,10 @@ static bool link_sources(struct hr_limits_reader *r, hr_doc_node node, const str
         const struct hr_declared_attribute *source = hr_policy_attribute(policy, attribute->of);
         if (source != NULL && source->of.bytes > 0) {
             return hr_limits_fault(r, key, "of must name an attribute that requests carry, but \"%.*s\" is derived",
+                                   hr_doc_shown(source->name), source->name.at);
+        }
+        if (source != NULL && source->is_integer) {
+            return hr_limits_fault(r, key, "of must name a path or an address, but \"%.*s\" is an integer",
                                    hr_doc_shown(source->name), source->name.at);
         }
         attribute->fold_case |= attribute->match.bytes > 0 && source != NULL && source->fold_case;

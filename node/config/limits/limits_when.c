@@ -119,6 +119,18 @@ static bool read_range(struct hr_limits_reader *r, const struct operand *operand
            read_bound(r, given[BELOW], "below", &range->high) && read_bound(r, given[AT_MOST], "at_most", &range->high);
 }
 
+static bool can_match_integer(struct hr_span text)
+{
+    if (memchr(text.at, '*', text.bytes) == NULL) {
+        return hr_decimal_is_integer(text);
+    }
+    bool can = true;
+    for (size_t i = 0; i < text.bytes; i++) {
+        can &= strchr("*-0123456789", text.at[i]) != NULL;
+    }
+    return can;
+}
+
 /* A text is compared with the normalized attribute, so it is normalized in the same way. */
 static bool normalize(struct hr_limits_reader *r, hr_doc_node node, const struct hr_declared_attribute *declared,
                       struct hr_span *text)
@@ -130,8 +142,14 @@ static bool normalize(struct hr_limits_reader *r, hr_doc_node node, const struct
         normal = hr_cidr_text(&address, buffer);
     } else if (declared->match.bytes > 0) {
         normal = hr_path_key_normal(normal, declared->fold_case, buffer);
+    } else if (declared->is_integer) {
+        normal = hr_decimal_plain(hr_trim(normal), buffer);
     } else if (declared->fold_case) {
         normal = hr_fold_case(normal, buffer);
+    }
+    if (declared->is_integer && !can_match_integer(normal)) {
+        return hr_limits_fault(r, node, "%.*s has \"type: integer\", so it is never \"%.*s\"",
+                               hr_doc_shown(declared->name), declared->name.at, hr_doc_shown(*text), text->at);
     }
     return hr_span_equal(normal, *text) || hr_limits_keep_text(r, node, normal, text);
 }

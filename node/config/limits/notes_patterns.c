@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "limiter/policy/decimal.h"
 #include "limiter/policy/path_key.h"
 #include "node/config/limits/limits.h"
 #include "node/config/limits/limits_reader.h"
@@ -141,6 +142,21 @@ static void note_list_of_segments(struct hr_notes *notes, const char *subject, c
     }
 }
 
+static void note_list_of_integers(struct hr_notes *notes, const char *subject, const struct hr_list *list)
+{
+    char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    for (uint32_t i = 0; list->entry_count > 0 && i <= list->slot_mask && i < LIST_SAMPLE_MAX; i++) {
+        const struct hr_span entry = hr_list_entry_near(list, i).text;
+        if (!hr_decimal_is_integer(entry) || !hr_span_equal(entry, hr_decimal_plain(entry, room))) {
+            hr_notes_add(notes,
+                         "%s looks for an integer in the list %.*s, which has entries that never match: "
+                         "write plain digits, and 007 as 7",
+                         subject, (int)list->name.bytes, list->name.at);
+            return;
+        }
+    }
+}
+
 void hr_notes_add_patterns(struct hr_notes *notes, const struct hr_limits_file *file, const char *subject,
                            const struct hr_condition *condition)
 {
@@ -157,6 +173,8 @@ void hr_notes_add_patterns(struct hr_notes *notes, const struct hr_limits_file *
                          subject, (int)text.bytes, text.at, (int)text.bytes, text.at);
         } else if (pattern->kind == HR_MATCH_LIST && is_ip && file->list_reports != NULL) {
             note_list_of_texts(notes, file, subject, pattern->list);
+        } else if (pattern->kind == HR_MATCH_LIST && declared != NULL && declared->is_integer) {
+            note_list_of_integers(notes, subject, pattern->list);
         } else if (pattern->kind == HR_MATCH_LIST && declared != NULL && declared->match.bytes > 0) {
             note_list_of_segments(notes, subject, pattern->list);
         } else if ((pattern->kind == HR_MATCH_EXACT || pattern->kind == HR_MATCH_GLOB) && text.bytes > 0 &&

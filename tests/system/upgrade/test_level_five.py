@@ -1,6 +1,7 @@
 """What waits for the last node of release 0.3.0."""
 import case
 import cluster
+import rpc
 from releases import install, released, upgrade
 
 FILE = """attributes: {tenant: {of: path, match: "/t/{}/*"}}
@@ -35,6 +36,17 @@ class LevelFive(case.Case):
         self.assertEqual([self.spend(f"Ab{i}") for i in range(20)], [[0, 6]] * 20)
         upgrade(self.old)
         self.assertEqual([self.spend(f"Cd{i}") for i in range(20)], [[6, 0]] * 20)
+
+    def test_the_type_integer_waits_for_the_old_node(self):
+        self.cluster.set_limits(FILE.replace("of: path", "type: integer, of: path"))
+        self.assertIn('tenant has "type: integer", which node n1 in eu does not support',
+                      str(self.new[0].ask("reload")["errors"]))
+        self.cluster.set_limits(FILE)
+        upgrade(self.old)
+        self.cluster.set_limits(FILE.replace("of: path", "type: integer, of: path"))
+        self.new[0].ask("reload")
+        with self.assertRaisesRegex(rpc.Refused, "tenant must be an integer"):
+            self.new[0].ask("check", attributes={"path": "/t/4_2"})
 
 
 if __name__ == "__main__":
