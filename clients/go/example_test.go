@@ -72,9 +72,12 @@ func ExampleClient_Reserve() {
 		if err != nil {
 			return err // The estimate stands. Call r.Cancel if the failure has cost nothing.
 		}
-		return r.Settle(tokens)
+		if err := r.Settle(tokens); err != nil {
+			log.Print("the tokens are not booked: ", err) // As in an outage. The work has still succeeded.
+		}
+		return nil
 	})
 	if err != nil {
-		log.Print(err)
+		log.Print("the work has failed: ", err)
 	}
 }

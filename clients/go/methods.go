@@ -36,6 +36,9 @@ func (c *Client) Report(ctx context.Context, attrs Attributes, status int) error
 
 // ReportWith is [Client.Report] with the options of [Client.Refund], for a decision that is Refundable. Older nodes refuse
 // them. With an [ID], the report is sent again if its answer is lost.
+//
+// After [Reservation.Settle], pass what was settled: the actual [Cost], or for a limit with "cost: {from: tokens}" the
+// actual amount as the attribute "tokens". With the estimate, the refund would be that of the estimate.
 func (c *Client) ReportWith(ctx context.Context, attrs Attributes, status int, opts ...Option) error {
 	outcome := Param("status", status)
 	if status == StatusTimeout {

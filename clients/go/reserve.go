@@ -101,6 +101,7 @@ func (c *Client) reserve(ctx context.Context, params wire.Params, r *Reservation
 // Settle charges or refunds the difference between the actual cost and the estimate, and releases the slots. Only the
 // first call does so; later ones return [ErrSettled]. It takes no context, because work that was cancelled must be
 // paid for too. If the reservation has failed open, nothing is booked, and Settle returns the decision's Failure.
+// Log the error rather than return it, or work that has succeeded fails whenever the nodes are down.
 func (r *Reservation) Settle(actual int64) error {
 	if r.hasAmounts {
 		return invalidArgument("a reservation of ReserveAmounts is settled by SettleAmounts")
