@@ -55,8 +55,8 @@ class OwnTests(unittest.TestCase):
                 self.assertNotIn("--- SKIP", done.stdout)
 
     def test_the_readme_s_routes_are_among_them(self):
-        for index, package in (1, "headroomhttp"), (2, "headroomecho"):
-            self.assertIn(readme_block("go", index), (PACKAGE / package / "route_test.go").read_text())
+        for language, index, name in ("yaml", 1, "http_test.go"), ("go", 1, "http_test.go"), ("go", 2, "echo_test.go"):
+            self.assertIn(readme_block(language, index), (PACKAGE / "examples" / "routes" / name).read_text())
 
 
 class Versions(unittest.TestCase):
@@ -81,7 +81,7 @@ class Versions(unittest.TestCase):
     def test_the_client_raises_neither_grpc_nor_go(self):
         versions = self.versions_with("google.golang.org/grpc/codes", f"{MODULE}/headroomtest")
         self.assertEqual((versions["go"], versions["google.golang.org/grpc"]), ("1.23", "v1.64.1"))
-        self.assertEqual([name for name in versions if re.search("labstack|opentelemetry", name)], [])
+        self.assertEqual([name for name in versions if re.search("go-chi|labstack|opentelemetry", name)], [])
 
     def test_the_client_uses_nothing_of_a_later_go(self):
         run("go", "vet", "-stdversion", "./...", cwd=PACKAGE)

@@ -20,7 +20,7 @@ if gofmt -l clients/go tests/interop/adapters/go bench/middleware_go tests/linea
     status=1
 fi
 for module in clients/go clients/go/headroomgrpc clients/go/headroomecho clients/go/examples/opentelemetry \
-    tests/interop/adapters/go bench/middleware_go tests/linearizability; do
+    clients/go/examples/routes tests/interop/adapters/go bench/middleware_go tests/linearizability; do
     go vet -C $module ./... || status=1
     go run -C $module $staticcheck ./... || status=1
 done

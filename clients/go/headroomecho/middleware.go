@@ -1,11 +1,15 @@
 // Package headroomecho limits the requests of an echo server. It is package headroomhttp with echo's context, and it
 // reports the status that echo answers for an error that a handler has returned.
+//
+// If the server has its own HTTPErrorHandler, that answers refusals. It gets an [*echo.HTTPError] with the status and a
+// text, and the RateLimit headers are already set. Otherwise the answer is that of package headroomhttp.
 package headroomecho
 
 import (
 	"context"
 	"log/slog"
 	"net/http"
+	"reflect"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -33,6 +37,7 @@ type Config struct {
 type Limiter struct {
 	cfg   Config
 	plain *headroomhttp.Limiter
+	gate  *gate.Gate
 	all   http.Handler // For requests whose routes name no limits.
 }
 
@@ -52,7 +57,7 @@ func New(client *headroom.Client, cfg Config) (*Limiter, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Limiter{cfg, plain, plain.Handler(serveCall)}, nil
+	return &Limiter{cfg, plain, gate.Of(plain), plain.Handler(serveCall)}, nil
 }
 
 // Middleware returns a middleware for a server or group that declares no routes. It fails only for a bad configuration.
@@ -73,13 +78,35 @@ func (l *Limiter) serve(c echo.Context, w http.ResponseWriter, route Route, next
 	if !check {
 		return next(c)
 	}
+	if c.Response().Committed { // A refusal must not be appended to an answer.
+		w = discard{}
+	}
 	call := &call{context: c, next: next, attrs: attrs, cost: gate.Cost(c, route.Cost, route.CostOf, l.cfg.Cost), front: echo.NewResponse(w, c.Echo())}
 	handler := l.all
 	if route.Limits != nil {
 		handler = l.plain.Limit(headroomhttp.Route{Limits: route.Limits}, serveCall)
 	}
-	handler.ServeHTTP(call.front, c.Request().WithContext(context.WithValue(c.Request().Context(), callKey{}, call)))
+	handler.ServeHTTP(refuser{call.front, c}, c.Request().WithContext(context.WithValue(c.Request().Context(), callKey{}, call)))
 	return call.err
+}
+
+// A refuser leaves refusals to the application's error handler.
+type refuser struct {
+	*echo.Response
+	context echo.Context
+}
+
+func (w refuser) Refuse(refusal *gate.Refusal) bool {
+	c, e := w.context, w.context.Echo()
+	if reflect.ValueOf(e.HTTPErrorHandler).Pointer() == reflect.ValueOf(e.DefaultHTTPErrorHandler).Pointer() {
+		return false
+	}
+	defer c.SetResponse(c.Response())
+	c.SetResponse(w.Response)
+	w.Header().Del(echo.HeaderContentType) // It may be that of an answer that this one replaces.
+	// A handler that passes the error on to echo's default one gets the internal error's message as its body.
+	c.Error(echo.NewHTTPError(refusal.Status, refusal.Detail).SetInternal(echo.NewHTTPError(refusal.Status, refusal)))
+	return w.Committed
 }
 
 var serveCall = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { callOf(r).serve(w, r) })

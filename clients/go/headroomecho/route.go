@@ -2,9 +2,6 @@ package headroomecho
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
-	"net/http"
 	"reflect"
 	"slices"
 
@@ -22,8 +19,11 @@ type Route struct {
 	Identify func(echo.Context) (attrs headroom.Attributes, check bool)
 }
 
-// Limit returns a middleware that declares a route or group. The check is made at a request's last declaration, so it
-// sees the authentication before that. Limit panics if the route has a bad name.
+const cureOfEarlyCheck = "call Use before you add the routes, and give routes and groups the declarations just as Limit " +
+	"and Exempt have returned them; or leave Use out, and give each route one declaration"
+
+// Limit returns a middleware that checks the requests of a route or group. Put it after authentication. After
+// [Limiter.Use], only a request's last declaration checks it, with all of them joined. Limit panics if the route has a bad name.
 func (l *Limiter) Limit(route Route) echo.MiddlewareFunc {
 	if err := gate.CheckLimits(route.Limits); err != nil {
 		panic(err)
@@ -31,12 +31,15 @@ func (l *Limiter) Limit(route Route) echo.MiddlewareFunc {
 	return (&declaration{limiter: l, route: route}).middleware
 }
 
-// Exempt returns a middleware that leaves the requests of a route or group unchecked.
+// Exempt returns a middleware that leaves the requests of a route or group unchecked. A request that earlier middleware
+// refuses is still checked. So is one that it answers for a route that matches any path, such as "/*".
 func (l *Limiter) Exempt() echo.MiddlewareFunc {
 	return (&declaration{limiter: l, isExempt: true}).middleware
 }
 
 // Use makes the limiter check each request of e. Call it before you add the routes.
+//
+// A route without a declaration is checked at this place among the middleware of e, so before any later authentication.
 func (l *Limiter) Use(e *echo.Echo) {
 	type key struct{ host, method, path string }
 	lasts, earlier := map[key]*declaration{}, e.OnAddRouteHandler
@@ -63,78 +66,6 @@ func (l *Limiter) Use(e *echo.Echo) {
 	})
 }
 
-// A visit is a request on its way to the declaration that will check it.
-type visit struct {
-	last  *declaration
-	route Route // Of those that it has passed.
-}
-
-func (l *Limiter) visitKey() string { return fmt.Sprintf("headroom %p", l) }
-
-// await leaves the check to last. A request that ends before it gets there, as in authentication, is checked then.
-func (l *Limiter) await(c echo.Context, last *declaration, next echo.HandlerFunc) error {
-	v := &visit{last: last}
-	c.Set(l.visitKey(), v)
-	if last.isExempt {
-		return next(c)
-	}
-	response := c.Response()
-	kept := slices.Collect(maps.Keys(response.Header()))
-	response.Before(func() {
-		if v.take() {
-			l.checkAnswer(c, response, kept)
-		}
-	})
-	err := next(c)
-	if !v.take() {
-		return err
-	}
-	var w http.ResponseWriter = c.Response()
-	if c.Response().Committed { // Other middleware has replaced the response.
-		w = discard{}
-	}
-	return l.serve(c, w, Route{}, func(c echo.Context) error {
-		if c.Response().Committed {
-			report(c, c.Response().Status)
-		}
-		return err
-	})
-}
-
-// take reports whether the request is still to be checked. If so, that is now up to the caller.
-func (v *visit) take() bool {
-	isDue := v.last != nil
-	v.last = nil
-	return isDue
-}
-
-// checkAnswer checks a request whose answer is about to be written. A refusal takes the place of that answer, and of its
-// headers except the kept ones.
-func (l *Limiter) checkAnswer(c echo.Context, answer *echo.Response, kept []string) {
-	own := slices.Collect(maps.Keys(answer.Header()))
-	refusal := echo.NewResponse(answer.Writer, c.Echo())
-	refusal.Before(func() {
-		for _, name := range own {
-			if name != echo.HeaderContentType && !slices.Contains(kept, name) {
-				refusal.Header().Del(name)
-			}
-		}
-	})
-	_ = l.serve(c, refusal, Route{}, func(c echo.Context) error {
-		report(c, answer.Status)
-		return nil
-	})
-	if refusal.Committed {
-		answer.Status, answer.Writer = refusal.Status, discard{}
-	}
-}
-
-func report(c echo.Context, status int) {
-	if pass := gate.PassOf(c.Request().Context()); pass != nil && pass.TakeReport() {
-		pass.Report(status, gate.HasHungUp(c.Request().Context().Err()))
-	}
-}
-
 type declaration struct {
 	limiter  *Limiter
 	route    Route
@@ -153,9 +84,17 @@ func (d *declaration) middleware(next echo.HandlerFunc) echo.HandlerFunc {
 		if v.route = join(v.route, d.route); v.last == d {
 			v.last = nil
 		}
-		if v.last != nil || d.isExempt {
+		if v.isRefused { // Middleware has passed on a request that it had answered.
+			return nil
+		}
+		if v.last != nil {
 			return next(c)
 		}
+		if d.isExempt {
+			d.limiter.gate.WarnIfChecked(c.Request(), nil, cureOfEarlyCheck)
+			return next(c)
+		}
+		d.limiter.gate.WarnIfChecked(c.Request(), v.route.Limits, cureOfEarlyCheck)
 		return d.limiter.serve(c, c.Response(), v.route, next)
 	}
 }
@@ -187,10 +126,3 @@ func join(outer, inner Route) Route {
 	}
 	return all
 }
-
-type discard struct{}
-
-func (discard) Header() http.Header         { return http.Header{} }
-func (discard) Write(p []byte) (int, error) { return len(p), nil }
-func (discard) WriteHeader(int)             {}
-func (discard) Flush()                      {}

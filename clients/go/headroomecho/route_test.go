@@ -14,7 +14,6 @@ import (
 	"headroom.example/headroom/internal/nodetest"
 )
 
-// It is the README's example.
 func newEcho(client *headroom.Client, export echo.HandlerFunc, authenticate echo.MiddlewareFunc) (*echo.Echo, error) {
 	limiter, err := headroomecho.New(client, headroomecho.Config{})
 	if err != nil {

@@ -52,7 +52,7 @@ type Config struct {
 	// Limits with refund_on work without it.
 	Report bool
 
-	// Logger gets the causes that end users are not told. The default is slog.Default.
+	// Logger gets the causes that end users are not told, and warnings about the layout of routes. The default is slog.Default.
 	Logger *slog.Logger
 }
 
@@ -85,6 +85,8 @@ type Limiter struct {
 	gate      *gate.Gate
 	hasRoutes atomic.Bool
 }
+
+func init() { gate.Of = func(l any) *gate.Gate { return l.(*Limiter).gate } }
 
 // New returns a limiter. It fails only for a bad configuration.
 func New(client *headroom.Client, cfg Config) (*Limiter, error) {
@@ -143,6 +145,9 @@ func (l *Limiter) serve(w http.ResponseWriter, r *http.Request, route *Route, ne
 	if refusal != nil {
 		removeHeaders(w.Header(), refusal.Outer)
 		addAll(w.Header(), refusal.Header)
+		if framework, ok := w.(gate.Refuser); ok && framework.Refuse(refusal) {
+			return
+		}
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.WriteHeader(refusal.Status)
 		json.NewEncoder(w).Encode(refusal)

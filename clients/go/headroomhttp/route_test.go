@@ -10,7 +10,6 @@ import (
 	"headroom.example/headroom/internal/nodetest"
 )
 
-// It is the README's example.
 func newHandler(client *headroom.Client, export, health http.Handler) (http.Handler, error) {
 	limiter, err := headroomhttp.New(client, headroomhttp.Config{})
 	if err != nil {

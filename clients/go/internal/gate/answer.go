@@ -36,6 +36,12 @@ type Refusal struct {
 	Outer  *Pass       `json:"-"` // The pass whose headers these replace, if any.
 }
 
+// A Refuser is a response writer whose framework may have its own way to answer a refusal.
+type Refuser interface {
+	// Refuse reports whether it has answered. The refusal's headers are already set.
+	Refuse(*Refusal) bool
+}
+
 func problem(status int, code headroom.Code, detail string) *Refusal {
 	return &Refusal{Type: "about:blank", Title: http.StatusText(status), Status: status, Code: code, Detail: detail}
 }

@@ -29,10 +29,7 @@ type paths struct{ routed, full string }
 
 // question reads a request.
 func (g *Gate) question(r *Request) (q question, err error) {
-	q.cost, q.limits = r.Cost, g.cfg.Limits
-	if r.Limits != nil {
-		q.limits = slices.Compact(slices.Sorted(slices.Values(slices.Concat(q.limits, r.Limits))))
-	}
+	q.cost, q.limits = r.Cost, g.limitsWith(r.Limits)
 	if q.attributes, err = g.attributes(r); err != nil {
 		return q, err
 	}

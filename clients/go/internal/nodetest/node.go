@@ -6,7 +6,10 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -48,6 +51,38 @@ func Used(t testing.TB, client *headroom.Client, limit string) int64 {
 	usage, err := client.Usage(context.Background(), headroom.Attributes{"api_key": "k"}, limit)
 	Check(t, err)
 	return usage[0].Used
+}
+
+// A Log keeps what its Logger is given.
+type Log struct{ strings.Builder }
+
+// Logger returns a logger that writes here.
+func (l *Log) Logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
+
+// Want fails the test unless there is exactly one line for each of these texts.
+func (l *Log) Want(t testing.TB, texts ...string) {
+	t.Helper()
+	isMissing := func(text string) bool { return !strings.Contains(l.String(), text) }
+	if strings.Count(l.String(), "\n") != len(texts) || slices.ContainsFunc(texts, isMissing) {
+		t.Errorf("the log is %q, want lines with %q", l.String(), texts)
+	}
+}
+
+// Statuses says how often each status comes.
+type Statuses map[int]int
+
+// WantStatuses sends as many requests as want has, and compares.
+func WantStatuses(t testing.TB, want Statuses, send func() (status int)) {
+	t.Helper()
+	got := Statuses{}
+	for _, times := range want {
+		for range times {
+			got[send()]++
+		}
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("got the statuses %v, want %v", got, want)
+	}
 }
 
 // Check ends the test after an error.

@@ -16,6 +16,14 @@ type Logger struct {
 
 	mu   sync.Mutex
 	last map[string]time.Time
+	told sync.Map // The messages of Once.
+}
+
+// Once logs a constant message the first time only. The arguments are those of [slog.Warn].
+func (l *Logger) Once(message string, args ...any) {
+	if _, isTold := l.told.LoadOrStore(message, nil); !isTold {
+		cmp.Or(l.To, slog.Default()).Warn("headroom: "+message, args...)
+	}
 }
 
 // Warn logs a constant message with its cause.
