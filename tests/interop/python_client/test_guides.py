@@ -86,6 +86,21 @@ class LoginWithOneStatus(LoginCase):
         self.assert_only_failures_count("/api/login", 200, 200)
 
 
+class KeysFromThePath(NodeCase):
+    LIMITS = block(WRITE, "yaml", "per-order").replace("10/m", "10/d")
+
+    def test_no_spelling_of_a_number_gets_a_counter_of_its_own(self):
+        app = flask.Flask(__name__)
+        headroom.flask.Limiter(app, nodes=self.address, **PATIENT)
+        app.get("/orders/<order>")(lambda order: str(int(order)))
+
+        def statuses(*orders):
+            return [app.test_client().get(f"/orders/{order}").status_code for order in orders]
+
+        self.assertEqual(statuses("4_2", "0_42", "\u0664\u0662"), [400] * 3)
+        self.assertEqual(statuses(*["42", "042", "+42"] * 4), [200] * 10 + [429] * 2)
+
+
 def members_only(view):
     @functools.wraps(view)
     def check(tenant):
