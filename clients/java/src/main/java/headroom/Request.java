@@ -108,13 +108,6 @@ public final class Request {
         return param("invalid_attributes", reasons.isEmpty() ? null : Map.copyOf(reasons));
     }
 
-    /** The same without reasons. Prefer the other form, whose error tells the caller what to mend. */
-    public Request invalidAttributes(Collection<String> names) {
-        Map<String, String> reasons = new HashMap<>();
-        names.forEach(name -> reasons.put(name, "the attribute " + name + " is invalid"));
-        return invalidAttributes(reasons);
-    }
-
     /** Keeps the call from the client's hook. It is for the peeks that middleware makes besides its check. */
     public Request unobserved() {
         return new Request(attributes, params, false);
