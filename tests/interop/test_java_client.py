@@ -189,7 +189,8 @@ class Secured(unittest.TestCase):
         (self.folder / "tokens").write_text(f"check app {hashlib.sha256(b'right').hexdigest()}\n")
         (self.folder / "token").write_text("right\n")
         (self.folder / "nodes").write_text(f"node.test:{self.node.rpc_port}\n")
-        self.hosts, self.record = self.folder / "hosts", f"{region.host} node.test\n"
+        addresses = [region.host, *(cluster.own_host() for _ in range(3))]  # the others refuse connections
+        self.hosts, self.record = self.folder / "hosts", "".join(f"{one} node.test\n" for one in addresses)
         self.hosts.write_text(self.record)
         self.start_node()
 
