@@ -2,7 +2,6 @@
 #ifndef HR_TESTS_UNIT_NODE_CORE_CAP_CLUSTER_H
 #define HR_TESTS_UNIT_NODE_CORE_CAP_CLUSTER_H
 
-#include "base/minmax.h"
 #include "gossip/message/generation.h"
 #include "tests/lib/cluster.h"
 
@@ -121,7 +120,9 @@ static inline void count(struct world *world, int which, const struct hr_respons
         double drained = (double)(world->cluster.now.steady - world->counted_at) * RATE / HR_NS_PER_S;
         world->level = (world->level > drained ? world->level - drained : 0) + 1;
         world->counted_at = world->cluster.now.steady;
-        world->highest = hr_max(world->highest, world->level);
+        if (world->level > world->highest) {
+            world->highest = world->level;
+        }
     }
 }
 
