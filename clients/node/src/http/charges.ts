@@ -45,6 +45,11 @@ function costOf({ cost = 1 }: Fields): number {
   return cost as number;
 }
 
+/** The readings of a check's path that later calls need to find its counters. */
+export function pathsOf({ full_path, written_path, written_full_path }: Fields): Fields {
+  return { full_path, written_path, written_full_path };
+}
+
 /** The path is the same on both sides of a mount. */
 function valuesOf({ attributes, full_path }: Fields): Fields {
   return { ...(attributes as Fields), ...(full_path ? { path: full_path } : {}) };
@@ -78,8 +83,8 @@ async function sameCounters(session: Session, limits: string[], earlier: Fields,
   const changed = Object.keys(now).filter((name) => !(name in before) || String(before[name]) !== String(now[name]));
   if (changed.length === 0) return undefined;
   const kept = Object.entries(earlier.attributes as Fields).filter(([name]) => !changed.includes(name));
-  const full_path = changed.includes("path") ? undefined : earlier.full_path;
-  const rest = { attributes: Object.fromEntries(kept), full_path, limits };
+  const paths = changed.includes("path") ? {} : pathsOf(earlier);
+  const rest = { attributes: Object.fromEntries(kept), ...paths, limits };
   const invalid_attributes = Object.fromEntries(changed.map((name) => [name, "it has changed"]));
   if (await peek(session, { ...rest, invalid_attributes }).catch(orRefusal)) return undefined;
   return (await peek(session, rest).catch(orRefusal))?.decision.limits.map(({ name }) => name) ?? [];
@@ -153,9 +158,9 @@ export class Charges {
     const due = this.#charges.filter(({ limit, checked }) => checked.decision.refundable && !limit.lease);
     this.#charges = this.#charges.filter((charge) => !due.includes(charge));
     for (const [{ params, askedAt }, spent] of byCheck(due)) {
-      const { attributes, full_path } = params;
+      const request = { attributes: params.attributes, ...pathsOf(params) };
       const paid = { cost: costOf(params), limits: namesOf(spent), age_ms: Math.ceil(performance.now() - askedAt) };
-      void session.quietly("report an outcome", session.adjust("refund", { attributes, full_path, status, ...paid }));
+      void session.quietly("report an outcome", session.adjust("refund", { ...request, status, ...paid }));
     }
   }
 
@@ -229,11 +234,11 @@ export class Charges {
     const leases = new Set(charges.flatMap(({ limit }) => limit.lease ?? []));
     const calls = [...leases].map((lease) => session.call("release", { lease }));
     for (const [{ params, answeredAt, decision }, spent] of byCheck(charges.filter(({ limit }) => !limit.lease))) {
-      const { attributes, full_path } = params;
+      const request = { attributes: params.attributes, ...pathsOf(params) };
       const age_ms = Math.floor(performance.now() - answeredAt);
       // With this, a bucket keeps a turn that another call is booked behind.
       const timing = { age_ms, delay_left_ms: Math.max(0, decision.delayMs - age_ms) };
-      calls.push(session.call("refund", { attributes, full_path, cost: costOf(params), limits: namesOf(spent), ...timing }));
+      calls.push(session.call("refund", { ...request, cost: costOf(params), limits: namesOf(spent), ...timing }));
     }
     await session.quietly("give units back", Promise.all(calls));
   }

@@ -11,7 +11,7 @@ import type { Fields } from "../rpc/shape.js";
 import { unknownKey } from "../rpc/wire.js";
 import { sleep } from "../time.js";
 import { type Reading, RequestReader, type Target } from "./attributes.js";
-import { Charges, type Checked } from "./charges.js";
+import { Charges, type Checked, pathsOf } from "./charges.js";
 import { afterSpending, EarlyAnswers, isRefusalOfAuthentication, isServed } from "./early.js";
 import { hasEnded, onDelivery, onEnd, onStatus, onWorkEnd } from "./ending.js";
 import { responseHeaders } from "./headers.js";
@@ -320,7 +320,7 @@ export class Middleware<Request> {
 
   #reportOutcome({ params }: Checked, charges: Charges, message: IncomingMessage, response: ServerResponse): void {
     const { session } = this.client;
-    const request = { attributes: { ...charges.attributes }, full_path: params.full_path };
+    const request = { attributes: { ...charges.attributes }, ...pathsOf(params) };
     const isWatched = charges.report !== undefined;
     charges.report = (status) => {
       const cost = charges.mayRefundByMistake ? 0 : undefined;

@@ -43,8 +43,8 @@ export class Spellings {
     const [checked, paths] = await this.#checkNormal(raw);
     if (!checked.decision.allowed || checked.decision.reason !== "rule") return checked;
     // An allow rule must hold for the literal path too. It has charged nothing, so that check takes its place.
-    const literal = this.#fold(each(raw, literalPath));
-    return differ(literal, paths) ? this.#ask(literal) : checked;
+    const literal = each(raw, literalPath);
+    return differ(this.#fold(literal), paths) ? this.#ask(this.#fold(literal), literal) : checked;
   }
 
   /**
@@ -55,34 +55,38 @@ export class Spellings {
     const written = each(raw, (path) => normalPath(path));
     const withDots = each(raw, (path) => normalPath(path, true));
     const folded = this.#fold(written);
-    if (differ(withDots, written)) return [await this.#ask(folded, this.#fold(withDots)), folded];
+    if (differ(withDots, written)) return [await this.#ask(folded, written, this.#fold(withDots)), folded];
     if (differ(folded, written)) {
-      const usual = await this.#askIfCovers(folded, written);
+      const usual = await this.#askIfCovers(folded, written, written);
       if (usual) return [usual, folded];
-      const own = await this.#askIfCovers(written, folded);
+      const own = await this.#askIfCovers(written, written, folded);
       if (own) {
         const advice = "set fold_case for the attribute path, and write it without a trailing slash";
         this.session.warn(`a limit on ${JSON.stringify(written[1])} misses other spellings`, advice, "request");
         return [own, written];
       }
     }
-    return [await this.#ask(folded), folded];
+    return [await this.#ask(folded, written), folded];
   }
 
   /** The node refuses the check, and charges nothing, if `others` meet a limit that `paths` do not. */
-  async #askIfCovers(paths: Paths, others: Paths): Promise<Checked | undefined> {
+  async #askIfCovers(paths: Paths, written: Paths, others: Paths): Promise<Checked | undefined> {
     try {
-      return await this.#ask(paths, others);
+      return await this.#ask(paths, written, others);
     } catch (error) {
       if (hasCode(error, "INVALID_ARGUMENT")) return undefined;
       throw error;
     }
   }
 
-  #ask([path, fullPath]: Paths, others?: Paths): Promise<Checked> {
+  /** Keys from the path are read from `written`, since ids may differ only in case. */
+  #ask([path, fullPath]: Paths, written: Paths, others?: Paths): Promise<Checked> {
     const full_path = unless(path, fullPath);
     const other_full_path = full_path && unless(fullPath, others?.[1]);
-    return this.ask(path, { full_path, other_path: unless(path, others?.[0]), other_full_path });
+    const written_path = unless(path, written[0]);
+    const written_full_path = full_path && unless(fullPath, written[1]);
+    const other_path = unless(path, others?.[0]);
+    return this.ask(path, { full_path, other_path, other_full_path, written_path, written_full_path });
   }
 
   #fold(paths: Paths): Paths {

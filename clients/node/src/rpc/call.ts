@@ -13,6 +13,7 @@ const TRANSIENT = new Set(["UNAVAILABLE", "DEADLINE_EXCEEDED"]);
 /** The parameters that a request can do without if an older node refuses them. */
 const HINTS = new Set([
   "id_ttl_ms", "windows", "max_wait_ms", "max_delay_ms", "other_path", "full_path", "other_full_path", "delay_left_ms",
+  "written_path", "written_full_path",
 ]);
 
 /**
