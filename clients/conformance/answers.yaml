@@ -1,4 +1,7 @@
 # For answers.json. A scenario's host chooses its limits, since a gRPC call cannot choose its path.
+attributes:
+  customer: {of: path, match: "/customers/{}/*"}
+  order: {of: path, match: "/orders/{}/*", type: integer}
 rules:
   - {name: closed, when: {host: closed}, action: deny}
   - {name: private, when: {host: paths, path: "/private/*"}, action: deny}
@@ -68,3 +71,5 @@ limits:
   - {name: strikes, key: api_key, when: {host: struck}, quota: 100/year, refund_on: [101, 2xx, 401],
      penalty: {within: 1h, on_status: [401], steps: [{after: 2, do: block, for: 1h}]}}
   - {name: queue, key: api_key, when: {host: queue}, algorithm: leaky_bucket, rate: 1/s, burst: 200}
+  - {name: customers, key: [api_key, customer], when: {host: keyed}, rate: 1/d, overrides: [{when: {customer: cus_AbC}, rate: 2/d}]}
+  - {name: orders, key: [api_key, order], when: {host: keyed}, rate: 2/d}

@@ -14,3 +14,4 @@ limits:
   - {name: cheaper, key: cheaper, rate: 1/d, burst: 1M, cost: [{when: {input: {above: 200k}}, cost: {from: input}}, {cost: {sum: {input: 2}}}]}
   - {name: lender, key: lender, rate: 1/d, burst: 400}
   - {name: tenant, key: [lender, tenant], rate: 1/d, burst: 100, borrow_from: lender}
+  - {name: spent, key: spent, rate: 1/d, burst: 100000, cost: {from: tokens}, refund_on: [5xx]}

@@ -54,7 +54,7 @@ func routes(limiter *headroomhttp.Limiter, route *instance, handler http.Handler
 		return headroom.Attributes{"account": r.Header.Get("X-Api-Key")}, true
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/declared", limiter.Limit(headroomhttp.Route{Cost: *route.Cost, Limits: route.Limits, Identify: identify}, handler))
+	mux.Handle("GET /declared", limiter.Limit(headroomhttp.Route{Cost: *route.Cost, Limits: route.Limits, Identify: identify}, handler))
 	mux.Handle("/exempt", limiter.Exempt(handler))
 	mux.Handle("/{$}", handler)
 	return mux

@@ -37,6 +37,7 @@ def django_server(given, client_options, is_async=False):
     from django import http, urls
     from django.conf import settings
     from django.core import asgi, wsgi
+    from django.views.decorators.http import require_GET
     from headroom.django import exempt, limit
 
     def view(request):
@@ -55,7 +56,8 @@ def django_server(given, client_options, is_async=False):
                        HEADROOM=servers.instances(given, client_options, None)[0])
     if "route" in given:
         declare = limit(**given["route"], identify=lambda request: {"account": request.user})
-        urlpatterns.extend([urls.path("declared", authenticated(declare(view))), urls.path("exempt", exempt(view))])
+        urlpatterns.append(urls.path("declared", require_GET(authenticated(declare(view)))))
+        urlpatterns.append(urls.path("exempt", exempt(view)))
     urlpatterns.append(urls.re_path("^$" if "route" in given else "", view))
     if is_async:
         servers.on_uvicorn(asgi.get_asgi_application())
