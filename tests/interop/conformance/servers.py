@@ -13,15 +13,16 @@ import urllib.parse
 
 import relay
 import suite
+import tomcat
 
 sys.path.insert(0, str(suite.INTEROP.parent / "lib" / "py"))
 import grpc_wire
 
 CLIENTS = {"asgi": "python", "wsgi": "python", "express": "node", "fastify": "node", "http": "go", "echo": "go",
-           "grpc": "go"}
+           "grpc": "go", **tomcat.SERVERS}
 FRAMEWORKS = dict.fromkeys(["flask", "django", "django-asgi", "fastapi"], "python")
 OTHERS = {**FRAMEWORKS, "gevent": "python", "express-rate-limit": "node"}
-WEBSOCKETS = {"asgi", "fastapi", "express", "http", "echo"}
+WEBSOCKETS = {"asgi", "fastapi", "express", "http", "echo", *tomcat.SERVERS}
 HANDSHAKE = [(b"Connection", b"Upgrade"), (b"Upgrade", b"websocket"), (b"Sec-WebSocket-Version", b"13"),
              (b"Sec-WebSocket-Key", b"dGhlIHNhbXBsZSBub25jZQ==")]
 API_KEYS = "attributes", "trusted_proxies", "x_ratelimit_headers"
@@ -47,6 +48,21 @@ class Server:
 
     def can_send(self, request):
         return True
+
+    def why_left_out(self, case):
+        """The reason for which the server skips a scenario or a case, or None."""
+        return None
+
+
+class Absent(Server):
+    """Stands for a server that lacks a group's options, so that the group counts as skipped."""
+
+    def __init__(self, name, reason):
+        super().__init__(name, None, None)
+        self.reason = reason
+
+    def why_left_out(self, case):
+        return self.reason
 
 
 class Http(Server):
@@ -99,6 +115,14 @@ class Wsgi(Http):
                 and all(re.fullmatch(rb"[a-z-]+", name) for name in names))
 
 
+class Tomcat(Http):
+    def why_left_out(self, case):
+        return tomcat.LEFT_OUT.get(case.get("name", case.get("target")))
+
+    def read_log(self):
+        return tomcat.PROCESS.read_log()
+
+
 class ForwardAuth(Http):
     """Plays a gateway and the application behind it."""
 
@@ -149,13 +173,27 @@ KINDS = {"grpc": Grpc, **dict.fromkeys(["wsgi", "flask", "django", "django-asgi"
 
 
 def start(stack, names, options):
-    """The adapters' servers of these names, which end with the ExitStack."""
+    """The adapters' servers of these names. Those that have a process of their own end with the ExitStack."""
+    in_jvm = [name for name in names if name in tomcat.SERVERS]
+    names = [name for name in names if name not in tomcat.SERVERS]
     adapters = [stack.enter_context(suite.Adapter((CLIENTS | OTHERS)[name], name, options)) for name in names]
     started = [KINDS.get(name, Http)(name, "127.0.0.1", adapter.read())
                for name, adapter in zip(names, adapters)]
     for server, adapter in zip(started, adapters):
         server.read_log = adapter.read_log
-    return started
+    return started + [start_in_jvm(name, options) for name in in_jvm]
+
+
+def start_in_jvm(name, options):
+    if reason := tomcat.why_not_started(name, options):
+        return Absent(name, reason)
+    return Tomcat(name, "127.0.0.1", tomcat.PROCESS.start(name, options))
+
+
+def skip_if_left_out(test, server, case):
+    if reason := server.why_left_out(case):
+        print(f"skipped: {test.id().partition(' ')[0].rpartition('.')[2]}: {server.name}: {reason}", flush=True)
+        test.skipTest(reason)
 
 
 class Sites:

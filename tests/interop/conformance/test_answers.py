@@ -31,6 +31,7 @@ class Answers(unittest.TestCase):
         for server in chosen:
             key = "key-" + suite.new_key()
             with self.subTest(server.name), server.held:
+                servers.skip_if_left_out(self, server, scenario)
                 if server.name in scenario.get("except", ()) or not all(map(server.can_send, scenario["steps"])):
                     self.skipTest("this server cannot get such a request")
                 site.relays.sent.clear()
@@ -63,9 +64,12 @@ class Answers(unittest.TestCase):
 
     def test_a_second_instance_gives_back_no_turn_that_a_call_is_behind(self):
         site, chosen = self.sites.of(QUEUE)
-        for server, result in zip(chosen, suite.at_once(lambda one: self.book_behind(site.node, one), chosen)):
+        playing = [server for server in chosen if not server.why_left_out(QUEUE)]
+        results = dict(zip(playing, suite.at_once(lambda one: self.book_behind(site.node, one), playing)))
+        for server in chosen:
             with self.subTest(server.name):
-                result.result()
+                servers.skip_if_left_out(self, server, QUEUE)
+                results[server].result()
 
     def book_behind(self, node, server):
         """Books 100 seconds while the first instance waits for its turn."""

@@ -43,6 +43,7 @@ class Attributes(unittest.TestCase):
         for server in chosen:
             for case in group["cases"]:
                 with self.subTest(server.name, case=case):
+                    servers.skip_if_left_out(self, server, case)
                     if not server.can_send(case):
                         self.skipTest("this server cannot get such a request")
                     self.run_case(site.node, server, case)

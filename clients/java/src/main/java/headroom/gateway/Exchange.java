@@ -1,0 +1,96 @@
+package headroom.gateway;
+
+import headroom.http.Admission;
+import headroom.http.Gate;
+import headroom.http.Incoming;
+import headroom.http.Refusal;
+import headroom.http.Route;
+import java.net.InetSocketAddress;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import org.springframework.cloud.gateway.filter.ratelimit.RateLimiter.Response;
+import org.springframework.http.HttpStatus;
+import org.springframework.http.HttpStatusCode;
+import org.springframework.http.server.reactive.ServerHttpRequest;
+import org.springframework.http.server.reactive.ServerHttpRequestDecorator;
+import org.springframework.http.server.reactive.ServerHttpResponse;
+import org.springframework.web.ErrorResponse;
+import org.springframework.web.server.ServerWebExchange;
+import org.springframework.web.server.WebFilterChain;
+import reactor.core.publisher.Mono;
+import reactor.netty.http.server.HttpServerRequest;
+
+/**
+ * One request, from its checks to the end of its response. A RateLimiter gets neither the request nor its end, so a
+ * WebFilter puts this in the subscriber's context.
+ */
+final class Exchange {
+    private final ServerHttpRequest request;
+    private final ServerHttpResponse response;
+    private final Admission admission = new Admission();
+    private final Set<Map<String, String>> admitted = ConcurrentHashMap.newKeySet();
+    private volatile CompletableFuture<?> lastCheck = CompletableFuture.completedFuture(null);
+    private boolean hasEnded;
+
+    private Exchange(ServerWebExchange web) {
+        request = web.getRequest();
+        response = web.getResponse();
+    }
+
+    static Mono<Void> filter(ServerWebExchange web, WebFilterChain chain) {
+        Exchange exchange = new Exchange(web);
+        return chain.filter(web)
+                .doOnSuccess(none -> exchange.end(exchange.response.getStatusCode(), false))
+                .doOnError(error -> exchange.end(error instanceof ErrorResponse known
+                        ? known.getStatusCode() : HttpStatus.INTERNAL_SERVER_ERROR, false))
+                .doOnCancel(() -> exchange.end(exchange.response.getStatusCode(), true))
+                .contextWrite(context -> context.put(Exchange.class, exchange));
+    }
+
+    /** A request that a Retry filter sends through the limiter again has paid already. */
+    synchronized Mono<Response> check(Gate gate, Map<String, String> identity, Route route) {
+        if (hasEnded || admitted.contains(identity)) {
+            return Mono.just(new Response(!hasEnded, Map.of()));
+        }
+        CompletableFuture<Optional<Refusal>> check = gate.check(read(), identity, route, admission);
+        lastCheck = check;
+        return Mono.fromFuture(check, true).map(refusal -> {
+            if (refusal.isEmpty()) {
+                admitted.add(identity);
+            } else if (refusal.get().status() != HttpStatus.TOO_MANY_REQUESTS.value()) {
+                // The filter has one status for all refusals.
+                response.beforeCommit(() -> Mono.fromRunnable(() -> response.setRawStatusCode(refusal.get().status())));
+            }
+            Map<String, String> headers = refusal.map(Refusal::headers).orElseGet(admission::headers);
+            headers.keySet().forEach(response.getHeaders()::remove); // Those of an earlier check.
+            return new Response(refusal.isEmpty(), headers);
+        });
+    }
+
+    /** A caller may hang up during a check, which then still takes its slots. Before an answer there is no outcome. */
+    private synchronized void end(HttpStatusCode status, boolean hasHungUp) {
+        hasEnded = true;
+        int code = status == null ? HttpStatus.OK.value() : status.value();
+        int outcome = hasHungUp && !response.isCommitted() ? HttpStatus.INTERNAL_SERVER_ERROR.value() : code;
+        lastCheck.thenRun(() -> admission.end(outcome, hasHungUp));
+    }
+
+    /** Takes the address from the connection. With server.forward-headers-strategy, a client can choose Spring's. */
+    private Incoming read() {
+        HttpServerRequest received = ServerHttpRequestDecorator.getNativeRequest(request);
+        Map<String, List<String>> receivedHeaders = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
+        received.requestHeaders().names().forEach(
+                name -> receivedHeaders.put(name, received.requestHeaders().getAll(name)));
+        String peer = received.connectionRemoteAddress() instanceof InetSocketAddress address
+                ? address.getAddress().getHostAddress() : "";
+        String path = request.getPath().value();
+        return new Incoming(request.getMethod().name(), path, path, request.getPath().contextPath().value(), "",
+                Objects.toString(request.getURI().getRawQuery(), ""), request.getHeaders(), peer, receivedHeaders);
+    }
+}

@@ -1,0 +1,35 @@
+package headroom.gateway;
+
+import headroom.HeadroomClient;
+import headroom.spring.ClientAutoConfiguration;
+import headroom.spring.HeadroomProperties;
+import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
+import org.springframework.cloud.gateway.support.ConfigurationService;
+import org.springframework.context.annotation.Bean;
+import org.springframework.web.server.WebFilter;
+
+/** It comes before the gateway's own, which offers the RequestRateLimiter filter only if it finds a limiter. */
+@AutoConfiguration(after = ClientAutoConfiguration.class,
+        beforeName = "org.springframework.cloud.gateway.config.GatewayAutoConfiguration")
+@ConditionalOnClass(name = "org.springframework.cloud.gateway.filter.ratelimit.RateLimiter")
+@ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.REACTIVE)
+@ConditionalOnProperty(name = {"headroom.enabled", "spring.cloud.gateway.server.webflux.enabled"},
+        matchIfMissing = true)
+public class HeadroomGatewayAutoConfiguration {
+    @Bean
+    HeadroomRateLimiter headroomRateLimiter(HeadroomClient client, HeadroomProperties properties,
+            ConfigurationService configuration) {
+        if (!properties.addressLimits().isEmpty()) {
+            throw new IllegalArgumentException("headroom.address-limits is for servlet applications, not a gateway");
+        }
+        return new HeadroomRateLimiter(client, properties.settings(), configuration);
+    }
+
+    @Bean
+    WebFilter headroomExchangeFilter() {
+        return Exchange::filter;
+    }
+}

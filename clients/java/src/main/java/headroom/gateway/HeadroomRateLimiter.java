@@ -1,0 +1,67 @@
+package headroom.gateway;
+
+import headroom.HeadroomClient;
+import headroom.http.Gate;
+import headroom.http.Route;
+import headroom.http.Settings;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.springframework.cloud.gateway.filter.ratelimit.AbstractRateLimiter;
+import org.springframework.cloud.gateway.support.ConfigurationService;
+import reactor.core.publisher.Mono;
+
+/**
+ * The RateLimiter for the gateway's RequestRateLimiter filter. A check has the attributes of forward auth, the route's
+ * id as "route", and the KeyResolver's key as "user". It never blocks.
+ */
+public final class HeadroomRateLimiter extends AbstractRateLimiter<HeadroomRateLimiter.Config> {
+    /** What a route declares, in the filter's arguments {@code headroom.*}. */
+    public static final class Config {
+        private Route route = Route.UNDECLARED;
+        private String keyAttribute = "user";
+
+        public Long getCost() {
+            return route.cost();
+        }
+
+        public void setCost(Long cost) {
+            route = new Route(cost, route.limits());
+        }
+
+        public List<String> getLimits() {
+            return route.limits();
+        }
+
+        public void setLimits(List<String> limits) {
+            route = new Route(route.cost(), limits);
+        }
+
+        public String getKeyAttribute() {
+            return keyAttribute;
+        }
+
+        public void setKeyAttribute(String name) {
+            Route.requireName("an attribute", name);
+            keyAttribute = name;
+        }
+    }
+
+    private final Gate gate;
+
+    HeadroomRateLimiter(HeadroomClient client, Settings settings, ConfigurationService configuration) {
+        super(Config.class, "headroom", configuration);
+        gate = new Gate(client, settings);
+    }
+
+    /** An empty key leaves the attribute to its sources, if it has any. */
+    @Override
+    public Mono<Response> isAllowed(String routeId, String key) {
+        Config config = getConfig().getOrDefault(routeId, new Config());
+        Map<String, String> identity = new HashMap<>(Map.of("route", routeId));
+        if (!key.isEmpty()) {
+            identity.put(config.keyAttribute, key);
+        }
+        return Mono.deferContextual(context -> context.get(Exchange.class).check(gate, identity, config.route));
+    }
+}

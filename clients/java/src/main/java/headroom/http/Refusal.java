@@ -1,0 +1,74 @@
+package headroom.http;
+
+import static java.nio.charset.StandardCharsets.US_ASCII;
+
+import headroom.Decision;
+import java.util.Map;
+
+/** The answer to a request that is not admitted: an RFC 9457 problem. Its message is the problem's detail. */
+@SuppressWarnings("serial") // It never leaves the gate as an exception.
+public final class Refusal extends RuntimeException {
+    public static final String CONTENT_TYPE = "application/problem+json";
+
+    private static final Map<Integer, String> TITLES = Map.of(400, "Bad Request", 403, "Forbidden",
+            429, "Too Many Requests", 500, "Internal Server Error", 503, "Service Unavailable");
+
+    private final int status;
+    private final String moreJson;
+    private final Map<String, String> headers;
+
+    private Refusal(int status, String detail, String moreJson, Map<String, String> headers) {
+        super(detail, null, false, false);
+        this.status = status;
+        this.moreJson = moreJson;
+        this.headers = headers;
+    }
+
+    static Refusal invalid(String detail) {
+        return new Refusal(400, detail, member("code", "INVALID_ARGUMENT"), Map.of());
+    }
+
+    static Refusal misconfigured() {
+        return new Refusal(500, "the rate limiter refuses this server", member("code", "INTERNAL"), Map.of());
+    }
+
+    static Refusal unavailable() {
+        return new Refusal(503, "the rate limiter cannot decide now", member("code", "UNAVAILABLE"),
+                Map.of("Retry-After", "1"));
+    }
+
+    static Refusal denial(Decision decision, Map<String, String> headers) {
+        String name = decision.decidedBy().orElse("");
+        String more = member("decided_by", name) + ",\"retry_after_ms\":" + decision.retryAfter().toMillis();
+        if (decision.reason() != Decision.Reason.NONE) {
+            more += member("reason", Bytes.lower(decision.reason().name()));
+        }
+        return switch (decision.reason()) {
+            case RULE -> new Refusal(403, "denied by the rule " + name, more, headers);
+            case FULL -> new Refusal(429, "the rate limiter has no room for this request", more, headers);
+            default -> new Refusal(429, "over the limit " + name, more, headers);
+        };
+    }
+
+    public int status() {
+        return status;
+    }
+
+    public Map<String, String> headers() {
+        return headers;
+    }
+
+    public byte[] body() {
+        return ("{\"type\":\"about:blank\"" + member("title", TITLES.get(status)) + ",\"status\":" + status
+                + member("detail", getMessage()) + moreJson + "}").getBytes(US_ASCII);
+    }
+
+    private static String member(String name, String text) {
+        StringBuilder json = new StringBuilder(",\"" + name + "\":\"");
+        for (char c : text.toCharArray()) {
+            boolean isPlain = c >= ' ' && c <= '~' && c != '"' && c != '\\';
+            json.append(isPlain ? c : String.format("\\u%04x", (int) c));
+        }
+        return json + "\"";
+    }
+}

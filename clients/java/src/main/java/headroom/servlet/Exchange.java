@@ -1,0 +1,235 @@
+package headroom.servlet;
+
+import headroom.http.Admission;
+import headroom.http.Gate;
+import headroom.http.Incoming;
+import headroom.http.Refusal;
+import headroom.http.Route;
+import jakarta.servlet.AsyncEvent;
+import jakarta.servlet.AsyncListener;
+import jakarta.servlet.FilterChain;
+import jakarta.servlet.ServletException;
+import jakarta.servlet.ServletRequest;
+import jakarta.servlet.ServletRequestWrapper;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
+import java.io.IOException;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.TreeMap;
+import java.util.function.IntFunction;
+
+/**
+ * One request over all its dispatches, from its checks to the end of its response. It is public for the integration
+ * with Spring; applications use {@link RateLimitFilter}.
+ */
+public final class Exchange {
+    private static final String ATTRIBUTE = Exchange.class.getName();
+
+    private final Admission admission = new Admission();
+    private final HttpServletResponse response;
+    private final WatchedResponse watched;
+    private IntFunction<Refusal> deferredCheck;
+    private volatile boolean isInFilter;
+    private volatile boolean isListening;
+    private volatile boolean isRefused;
+    private volatile boolean hasFailed;
+    private volatile boolean hasHungUp;
+
+    public Exchange(HttpServletRequest request, HttpServletResponse response) {
+        this.response = response;
+        watched = new WatchedResponse(response, this, request.getMethod().equals("HEAD"));
+        request.setAttribute(ATTRIBUTE, this);
+    }
+
+    /** Null unless the request has one. */
+    public static Exchange of(ServletRequest request) {
+        return (Exchange) request.getAttribute(ATTRIBUTE);
+    }
+
+    /** Runs the work of a filter. The outermost filter begins the exchange, and ends it when the response ends. */
+    public static void filter(HttpServletRequest request, HttpServletResponse response, FilterChain work)
+            throws IOException, ServletException {
+        Exchange exchange = of(request);
+        if (exchange == null) {
+            exchange = new Exchange(request, response);
+            exchange.dispatch(request, exchange.watched, work);
+        } else if (exchange.isInFilter) {
+            work.doFilter(request, response);
+        } else {
+            exchange.dispatch(request, response, work);
+        }
+    }
+
+    /**
+     * Checks the request and waits out its delay. Returns null if it is admitted.
+     *
+     * @param mount see {@link Incoming#mount}
+     */
+    public Refusal check(Gate gate, HttpServletRequest request, String mount, Map<String, String> identity,
+            Route route) {
+        Refusal refusal = gate.check(read(request, mount), identity, route, admission).join().orElse(null);
+        if (refusal == null) {
+            admission.headers().forEach(response::setHeader);
+        }
+        return refusal;
+    }
+
+    /** Answers with the refusal, unless that is null. Returns whether the request may go on. */
+    public boolean enforce(Refusal refusal, HttpServletResponse answer) throws IOException {
+        if (refusal != null) {
+            deferredCheck = null;
+            try {
+                write(refusal, answer);
+            } finally {
+                isRefused = true;
+            }
+        }
+        return !isRefused;
+    }
+
+    /**
+     * Sets a check that is made if the application answers first, and that gets the answer's status. Its refusal takes
+     * the answer's place. Null withdraws it.
+     */
+    public void defer(IntFunction<Refusal> check) {
+        deferredCheck = check;
+    }
+
+    public boolean hasDeferredCheck() {
+        return deferredCheck != null;
+    }
+
+    /** Makes the deferred check, if there is one. False says that the answer has been replaced. */
+    public boolean mayAnswer(int status) {
+        IntFunction<Refusal> check = deferredCheck;
+        deferredCheck = null;
+        Refusal refusal = check == null ? null : check.apply(status);
+        if (refusal != null) {
+            isRefused = true;
+            replaceAnswer(refusal);
+        }
+        return !isRefused;
+    }
+
+    public boolean isRefused() {
+        return isRefused;
+    }
+
+    /** Frees the slots, and sends the outcome. Further calls do nothing. */
+    public void end() {
+        hasHungUp |= watched.hasWriterFailed();
+        int status = hasFailed && !hasHungUp ? HttpServletResponse.SC_INTERNAL_SERVER_ERROR : response.getStatus();
+        admission.end(status, hasHungUp).join();
+        admission.release();
+    }
+
+    /** Unless the caller has left: then the slots last as long as the handler. */
+    void beforeLastByte() {
+        if (!hasHungUp) {
+            admission.release();
+        }
+    }
+
+    void noteHangUp() {
+        hasHungUp = true;
+    }
+
+    private void dispatch(HttpServletRequest request, HttpServletResponse answer, FilterChain work)
+            throws IOException, ServletException {
+        boolean hasReturned = false;
+        isInFilter = true;
+        try {
+            work.doFilter(request, answer);
+            hasReturned = true;
+        } finally {
+            isInFilter = false;
+            hasFailed |= !hasReturned;
+            mayAnswer(hasReturned ? response.getStatus() : HttpServletResponse.SC_INTERNAL_SERVER_ERROR);
+            if (!request.isAsyncStarted()) {
+                end();
+            } else if (!isListening) {
+                isListening = true;
+                request.getAsyncContext().addListener(new Completion());
+            }
+        }
+    }
+
+    /** Drops the answer's headers, which may hold a session or a token, except those that let a browser read it. */
+    private void replaceAnswer(Refusal refusal) {
+        if (response.isCommitted()) {
+            return;
+        }
+        Map<String, List<String>> kept = new HashMap<>();
+        for (String name : response.getHeaderNames()) {
+            if (name.matches("(?i)access-control-.*|vary")) {
+                kept.put(name, List.copyOf(response.getHeaders(name)));
+            }
+        }
+        response.reset();
+        kept.forEach((name, lines) -> lines.forEach(line -> response.addHeader(name, line)));
+        try {
+            write(refusal, response);
+        } catch (IOException failure) {
+            noteHangUp();
+        }
+    }
+
+    private static void write(Refusal refusal, HttpServletResponse response) throws IOException {
+        byte[] body = refusal.body();
+        response.setStatus(refusal.status());
+        refusal.headers().forEach(response::setHeader);
+        response.setContentType(Refusal.CONTENT_TYPE);
+        response.setContentLength(body.length);
+        response.getOutputStream().write(body);
+        response.flushBuffer();
+    }
+
+    /**
+     * Takes the address from the container's own request. Spring's ForwardedHeaderFilter puts the first entry of
+     * X-Forwarded-For in its place, which any client can choose.
+     */
+    private static Incoming read(HttpServletRequest request, String mount) {
+        HttpServletRequest received = request;
+        while (received instanceof ServletRequestWrapper wrapper) {
+            received = (HttpServletRequest) wrapper.getRequest();
+        }
+        Map<String, List<String>> headers = headersOf(request);
+        return new Incoming(request.getMethod(), received.getRequestURI(), request.getRequestURI(),
+                request.getContextPath(), mount, Objects.toString(request.getQueryString(), ""), headers,
+                received.getRemoteAddr(), received == request ? headers : headersOf(received));
+    }
+
+    private static Map<String, List<String>> headersOf(HttpServletRequest request) {
+        Map<String, List<String>> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
+        for (String name : Collections.list(request.getHeaderNames())) {
+            headers.computeIfAbsent(name, same -> Collections.list(request.getHeaders(same)));
+        }
+        return headers;
+    }
+
+    private final class Completion implements AsyncListener {
+        @Override
+        public void onComplete(AsyncEvent event) {
+            end();
+        }
+
+        @Override
+        public void onError(AsyncEvent event) {
+            hasHungUp |= event.getThrowable() instanceof IOException;
+        }
+
+        @Override
+        public void onTimeout(AsyncEvent event) {
+            // The status that the container or the application then sets is the outcome.
+        }
+
+        @Override
+        public void onStartAsync(AsyncEvent event) {
+            event.getAsyncContext().addListener(this); // A new cycle forgets its listeners.
+        }
+    }
+}

@@ -1,0 +1,165 @@
+package headroom.spring;
+
+import headroom.http.Gate;
+import headroom.http.LayoutWarning;
+import headroom.http.Refusal;
+import headroom.http.Route;
+import headroom.servlet.Exchange;
+import headroom.servlet.Identity;
+import jakarta.servlet.DispatcherType;
+import jakarta.servlet.FilterChain;
+import jakarta.servlet.ServletException;
+import jakarta.servlet.ServletRequest;
+import jakarta.servlet.ServletResponse;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletRequestWrapper;
+import jakarta.servlet.http.HttpServletResponse;
+import jakarta.servlet.http.HttpUpgradeHandler;
+import java.io.IOException;
+import java.security.Principal;
+import java.util.HashMap;
+import java.util.Map;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.boot.autoconfigure.web.servlet.DispatcherServletAutoConfiguration;
+import org.springframework.security.authentication.AuthenticationTrustResolverImpl;
+import org.springframework.security.core.Authentication;
+import org.springframework.security.core.context.SecurityContextHolder;
+import org.springframework.util.ClassUtils;
+import org.springframework.util.function.SingletonSupplier;
+import org.springframework.web.cors.CorsUtils;
+
+/**
+ * Makes a request's one check as late as it can, so that it knows the user and the handler: in the interceptor, or in
+ * the last filter before another servlet than Spring's. A request that is answered earlier is checked at that moment.
+ */
+final class Limiter {
+    private static final boolean HAS_SECURITY = ClassUtils.isPresent(
+            "org.springframework.security.core.context.SecurityContextHolder", Limiter.class.getClassLoader());
+
+    private final Gate gate;
+    private final String mount;
+    private final boolean namesUser;
+    private final SingletonSupplier<Plans> plans;
+    private final SingletonSupplier<Identity> identity;
+    private final LayoutWarning answeredEarly = new LayoutWarning("a filter has served a request before its check, so "
+            + "a limit can replace the answer but not prevent the work; name such limits in headroom.address-limits");
+
+    /** The beans are looked up when they are first needed, since they may depend on those that depend on this. */
+    Limiter(Gate gate, String mount, boolean namesUser, ObjectProvider<Plans> plans,
+            ObjectProvider<Identity> identity) {
+        this.gate = gate;
+        this.mount = mount;
+        this.namesUser = namesUser;
+        this.plans = SingletonSupplier.of(() -> plans.getIfAvailable(() -> user -> null));
+        this.identity = SingletonSupplier.of(() -> identity.getIfAvailable(() -> request -> Map.of()));
+    }
+
+    void firstFilter(ServletRequest servletRequest, ServletResponse servletResponse, FilterChain chain)
+            throws IOException, ServletException {
+        HttpServletRequest request = (HttpServletRequest) servletRequest;
+        Exchange.filter(request, (HttpServletResponse) servletResponse, (same, response) -> {
+            if (request.getDispatcherType() == DispatcherType.REQUEST) {
+                defer(request);
+            }
+            chain.doFilter(request, response);
+        });
+    }
+
+    void lastFilter(ServletRequest servletRequest, ServletResponse response, FilterChain chain)
+            throws IOException, ServletException {
+        HttpServletRequest request = (HttpServletRequest) servletRequest;
+        Exchange exchange = Exchange.of(request);
+        if (exchange.hasDeferredCheck() && isForSpring(request)) {
+            defer(request); // This request has what the filters have added.
+        } else if (exchange.hasDeferredCheck()) {
+            admit(request, (HttpServletResponse) response, Route.UNDECLARED);
+        }
+        if (exchange.isRefused()) {
+            return;
+        }
+        try {
+            chain.doFilter(request.getHeader("Upgrade") == null ? request : new Handshake(request), response);
+        } catch (IOException failure) {
+            if (!exchange.isRefused()) { // As by Handshake.
+                throw failure;
+            }
+        }
+    }
+
+    /** Makes the check, and answers if it refuses. */
+    boolean admit(HttpServletRequest request, HttpServletResponse response, Route route) throws IOException {
+        Exchange exchange = Exchange.of(request);
+        Map<String, String> attributes = identify(request, !CorsUtils.isPreFlightRequest(request));
+        exchange.defer(null);
+        return exchange.enforce(check(request, attributes, route), response);
+    }
+
+    private void defer(HttpServletRequest request) {
+        Exchange.of(request).defer(status -> {
+            if (status >= 200 && status < 300 && !CorsUtils.isPreFlightRequest(request)) {
+                answeredEarly.log(request.getRequestURI());
+            }
+            return check(request, identify(request, false), Route.UNDECLARED);
+        });
+    }
+
+    private Refusal check(HttpServletRequest request, Map<String, String> attributes, Route route) {
+        return Exchange.of(request).check(gate, request, isForSpring(request) ? mount : "", attributes, route);
+    }
+
+    /** The application's beans may fail on a request that has not passed authentication. It keeps its own answer. */
+    private Map<String, String> identify(HttpServletRequest request, boolean isAuthenticated) {
+        Map<String, String> attributes = new HashMap<>();
+        Principal user = request.getUserPrincipal();
+        if (user == null && HAS_SECURITY) {
+            user = Security.user();
+        }
+        if (user != null && namesUser) {
+            attributes.put("user", user.getName());
+        }
+        try {
+            String plan = user == null ? null : plans.obtain().of(user);
+            if (plan != null) {
+                attributes.put("plan", plan);
+            }
+            attributes.putAll(identity.obtain().of(request));
+        } catch (RuntimeException failure) {
+            if (isAuthenticated) {
+                throw failure;
+            }
+        }
+        return attributes;
+    }
+
+    /** MockMvc names no servlet. */
+    private static boolean isForSpring(HttpServletRequest request) {
+        String servlet = request.getHttpServletMapping().getServletName();
+        return servlet == null || servlet.isEmpty()
+                || servlet.equals(DispatcherServletAutoConfiguration.DEFAULT_DISPATCHER_SERVLET_BEAN_NAME);
+    }
+
+    /** The container's own filter upgrades the requests of a ServerEndpoint, so that they meet no interceptor. */
+    private static final class Handshake extends HttpServletRequestWrapper {
+        Handshake(HttpServletRequest request) {
+            super(request);
+        }
+
+        @Override
+        public <T extends HttpUpgradeHandler> T upgrade(Class<T> handler) throws IOException, ServletException {
+            if (!Exchange.of(this).mayAnswer(HttpServletResponse.SC_SWITCHING_PROTOCOLS)) {
+                throw new IOException("the rate limiter has refused the handshake");
+            }
+            return super.upgrade(handler);
+        }
+    }
+
+    /** Knows the user whom Spring Security refuses with 403. It is loaded only if Spring Security is there. */
+    private static final class Security {
+        static Principal user() {
+            Authentication user = SecurityContextHolder.getContext().getAuthentication();
+            boolean hasSignedIn = user != null && user.isAuthenticated()
+                    && !new AuthenticationTrustResolverImpl().isAnonymous(user);
+            return hasSignedIn ? user : null;
+        }
+    }
+}

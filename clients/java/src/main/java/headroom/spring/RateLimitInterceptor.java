@@ -1,0 +1,143 @@
+package headroom.spring;
+
+import headroom.http.LayoutWarning;
+import headroom.http.Route;
+import headroom.servlet.Exchange;
+import jakarta.servlet.DispatcherType;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
+import java.io.IOException;
+import java.lang.reflect.Method;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import org.springframework.beans.factory.ListableBeanFactory;
+import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.core.Ordered;
+import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.web.cors.CorsUtils;
+import org.springframework.web.method.HandlerMethod;
+import org.springframework.web.servlet.HandlerInterceptor;
+import org.springframework.web.servlet.config.annotation.InterceptorRegistry;
+import org.springframework.web.servlet.config.annotation.WebMvcConfigurer;
+import org.springframework.web.servlet.handler.MappedInterceptor;
+import org.springframework.web.servlet.mvc.method.annotation.RequestMappingHandlerMapping;
+
+/**
+ * Checks a request with what its handler declares.
+ *
+ * <p>It is installed twice. As a MappedInterceptor bean it reaches every handler mapping, also the actuator's, but runs
+ * before the application's interceptors, which may authenticate. So for controllers it waits for its second place,
+ * which is after those.
+ */
+final class RateLimitInterceptor implements HandlerInterceptor, WebMvcConfigurer, SmartInitializingSingleton {
+    private static final String DECLARATION = RateLimitInterceptor.class.getName() + ".declaration";
+    private static final String UNFILTERED = RateLimitInterceptor.class.getName() + ".unfiltered";
+
+    private record Declaration(Route route, boolean isExempt) {
+        static final Declaration NONE = new Declaration(Route.UNDECLARED, false);
+
+        Declaration with(RateLimit inner) {
+            if (inner == null) {
+                return this;
+            }
+            Long cost = inner.cost() == RateLimit.INHERITED ? null : inner.cost();
+            return new Declaration(route.with(new Route(cost, List.of(inner.limits()))), inner.exempt());
+        }
+    }
+
+    private final Limiter limiter;
+    private final ListableBeanFactory beans;
+    private final Set<Method> controllers = new HashSet<>();
+    private final LayoutWarning missed = new LayoutWarning("a @RateLimit does not count, because its request was "
+            + "checked earlier; put it on the handler that forwards, and use only Spring Boot's DispatcherServlet");
+    private boolean hasSecondPlace;
+
+    RateLimitInterceptor(Limiter limiter, ListableBeanFactory beans) {
+        this.limiter = limiter;
+        this.beans = beans;
+    }
+
+    MappedInterceptor inEveryMapping() {
+        return new MappedInterceptor(null, new HandlerInterceptor() {
+            @Override
+            public boolean preHandle(HttpServletRequest request, HttpServletResponse response, Object handler)
+                    throws IOException {
+                boolean waits = handler instanceof HandlerMethod method && Exchange.of(request) != null
+                        && controllers.contains(method.getMethod());
+                return waits || RateLimitInterceptor.this.preHandle(request, response, handler);
+            }
+
+            @Override
+            public void afterCompletion(HttpServletRequest request, HttpServletResponse response, Object handler,
+                    Exception failure) {
+                if (request.getAttribute(UNFILTERED) != null) {
+                    Exchange.of(request).end();
+                }
+            }
+        });
+    }
+
+    /** An application that extends WebMvcConfigurationSupport never calls this. */
+    @Override
+    public void addInterceptors(InterceptorRegistry registry) {
+        registry.addInterceptor(this).order(Ordered.LOWEST_PRECEDENCE);
+        hasSecondPlace = true;
+    }
+
+    @Override
+    public void afterSingletonsInstantiated() {
+        beans.getBeansOfType(RequestMappingHandlerMapping.class).forEach((name, mapping) -> {
+            mapping.getHandlerMethods().values().forEach(RateLimitInterceptor::declarationOf); // Fails for a bad one.
+            if (hasSecondPlace && name.equals("requestMappingHandlerMapping")) {
+                mapping.getHandlerMethods().values().forEach(handler -> controllers.add(handler.getMethod()));
+            }
+        });
+    }
+
+    @Override
+    public boolean preHandle(HttpServletRequest request, HttpServletResponse response, Object handler)
+            throws IOException {
+        Exchange exchange = Exchange.of(request);
+        if (exchange == null) { // The actuator's own port has no filters.
+            exchange = new Exchange(request, response);
+            request.setAttribute(UNFILTERED, true);
+        } else if (!exchange.hasDeferredCheck() && !needsLateCheck(request, handler)) {
+            return !exchange.isRefused();
+        }
+        Declaration declared = CorsUtils.isPreFlightRequest(request) ? Declaration.NONE : declarationOf(handler);
+        request.setAttribute(DECLARATION, declared);
+        if (declared.isExempt) {
+            exchange.defer(null);
+            return true;
+        }
+        return limiter.admit(request, response, declared.route);
+    }
+
+    /** There is no second check. But a forward from an exempt handler to a declared one causes the first. */
+    private boolean needsLateCheck(HttpServletRequest request, Object handler) {
+        if (request.getDispatcherType() == DispatcherType.ERROR) {
+            return false;
+        }
+        Declaration first = (Declaration) request.getAttribute(DECLARATION);
+        Declaration declared = declarationOf(handler);
+        if (declared.equals(Declaration.NONE) || declared.equals(first) || declared.isExempt) {
+            return false;
+        }
+        if (first != null && first.isExempt) {
+            return true;
+        }
+        missed.log(handler);
+        return false;
+    }
+
+    private static Declaration declarationOf(Object handler) {
+        Class<?> type = handler instanceof HandlerMethod method ? method.getBeanType() : handler.getClass();
+        try {
+            return Declaration.NONE.with(AnnotatedElementUtils.findMergedAnnotation(type, RateLimit.class))
+                    .with(handler instanceof HandlerMethod method ? method.getMethodAnnotation(RateLimit.class) : null);
+        } catch (IllegalArgumentException bad) {
+            throw new IllegalArgumentException("@RateLimit on " + handler + ": " + bad.getMessage(), bad);
+        }
+    }
+}
