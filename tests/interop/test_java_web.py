@@ -18,7 +18,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "conformance"))
 import suite
-from suite import cluster, gateway
+from suite import cluster
 
 README = (suite.ROOT / "clients" / "java" / "README.md").read_text(encoding="utf-8")
 QUICK_START = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
