@@ -1,6 +1,7 @@
 /* Token bucket, GCRA and leaky bucket, on the proved arithmetic of gcra.h. */
 #include "base/defect.h"
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/persist/packing.h"
 
 static struct hr_u128 greater(struct hr_u128 a, struct hr_u128 b)
 {
@@ -107,14 +108,12 @@ static bool undo(union hr_state *state, const struct hr_rule *rule, const struct
 static void save(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
                  struct hr_counter_snapshot *snapshot)
 {
-    struct hr_u128 owed = debt(state, rule, context->now.steady);
-    snapshot->words[0] = owed.hi;
-    snapshot->words[1] = owed.lo;
+    hr_saved_bucket_pack((struct hr_saved_bucket){.debt = debt(state, rule, context->now.steady)}, snapshot);
 }
 
 static bool is_valid(const struct hr_counter_snapshot *snapshot)
 {
-    struct hr_u128 owed = {snapshot->words[0], snapshot->words[1]};
+    struct hr_u128 owed = hr_saved_bucket_unpack(snapshot).debt;
     return hr_period_is_valid(snapshot->period_ns) && snapshot->rate >= 1 && snapshot->rate <= HR_COST_MAX &&
            hr_u128_le(owed, hr_u128_mul(HR_COST_MAX, snapshot->period_ns));
 }
@@ -122,7 +121,7 @@ static bool is_valid(const struct hr_counter_snapshot *snapshot)
 static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *saved,
                     const struct hr_context *context)
 {
-    struct hr_u128 owed = {saved->snapshot->words[0], saved->snapshot->words[1]};
+    struct hr_u128 owed = hr_saved_bucket_unpack(saved->snapshot).debt;
     state->gcra.arrival = hr_u128_add(scaled(&saved->rule, saved->at), owed);
     hr_gcra_adopt(&state->gcra, &saved->rule, rule, saved->at);
 }

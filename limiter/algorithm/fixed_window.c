@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/defect.h"
 #include "limiter/algorithm/window.h"
+#include "limiter/persist/packing.h"
 
 static int64_t index_at(const struct hr_rule *rule, hr_ns now)
 {
@@ -111,53 +112,54 @@ static bool undo(union hr_state *state, const struct hr_rule *rule, const struct
            hr_subtract(&state->fixed_window.used, taken->cost) > 0;
 }
 
-/* Releases without first-use windows ignore words[2], and count the units in the clock window of the save. */
 static void save(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
                  struct hr_counter_snapshot *snapshot)
 {
     const struct hr_fixed_window *window = &state->fixed_window;
-    snapshot->words[0] = (uint64_t)window->index;
-    snapshot->words[1] = window->used;
+    struct hr_saved_fixed_window saved = {.index = window->index, .used = window->used};
     if (hr_rule_is_first_use(rule)) {
         const hr_ns left = left_ns(window, rule, context->now.steady);
         hr_assert(left > 0 && left <= (hr_ns)rule->period_ns);
-        snapshot->words[0] = (uint64_t)index_at(rule, context->now.steady);
-        snapshot->words[2] = (uint64_t)left;
+        saved.index = index_at(rule, context->now.steady);
+        saved.left_ns = (uint64_t)left;
     }
+    hr_saved_fixed_window_pack(saved, snapshot);
 }
 
 static bool is_valid(const struct hr_counter_snapshot *snapshot)
 {
-    return hr_period_is_valid(snapshot->period_ns) && snapshot->words[0] <= (uint64_t)HR_TIME_NS_MAX &&
-           snapshot->words[1] <= HR_COST_MAX && snapshot->words[2] <= snapshot->period_ns;
+    const struct hr_saved_fixed_window saved = hr_saved_fixed_window_unpack(snapshot);
+    return hr_period_is_valid(snapshot->period_ns) && saved.index >= 0 && saved.index <= HR_TIME_NS_MAX &&
+           saved.used <= HR_COST_MAX && saved.left_ns <= snapshot->period_ns;
 }
 
 /* The time that a saved window has left now; 0 or less if it is over. */
-static hr_ns saved_left_ns(const struct hr_restoring *saved)
+static hr_ns saved_left_ns(const struct hr_restoring *restoring)
 {
-    const uint64_t *words = saved->snapshot->words;
-    const struct hr_fixed_window window = {.index = (int64_t)words[0]};
-    if (hr_defect(FIRST_USE_ALIGNED) && hr_window_saved_starts(saved->snapshot) == HR_STARTS_FIRST_USE) {
-        return ((int64_t)words[0] + 1) * (hr_ns)saved->rule.period_ns - saved->old_now;
+    const struct hr_saved_fixed_window saved = hr_saved_fixed_window_unpack(restoring->snapshot);
+    const struct hr_fixed_window window = {.index = saved.index};
+    const hr_ns old_now = restoring->old_now;
+    if (hr_defect(FIRST_USE_ALIGNED) && hr_window_saved_starts(restoring->snapshot) == HR_STARTS_FIRST_USE) {
+        return (saved.index + 1) * (hr_ns)restoring->rule.period_ns - old_now;
     }
-    if (hr_window_saved_starts(saved->snapshot) == HR_STARTS_FIRST_USE) {
-        return (hr_ns)words[2] - (saved->old_now - hr_clamp_time(saved->snapshot->saved_at));
+    if (hr_window_saved_starts(restoring->snapshot) == HR_STARTS_FIRST_USE) {
+        return (hr_ns)saved.left_ns - (old_now - hr_clamp_time(restoring->snapshot->saved_at));
     }
-    return is_current(&window, &saved->rule, saved->old_now) ? left_ns(&window, &saved->rule, saved->old_now) : 0;
+    return is_current(&window, &restoring->rule, old_now) ? left_ns(&window, &restoring->rule, old_now) : 0;
 }
 
-static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *saved,
+static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *restoring,
                     const struct hr_context *context)
 {
-    const uint64_t *words = saved->snapshot->words;
-    const hr_ns now = context->now.steady, left = saved_left_ns(saved);
-    if (words[1] == 0 || left <= 0) {
+    const struct hr_saved_fixed_window saved = hr_saved_fixed_window_unpack(restoring->snapshot);
+    const hr_ns now = context->now.steady, left = saved_left_ns(restoring);
+    if (saved.used == 0 || left <= 0) {
         state->fixed_window = window_at(rule, now, 0);
-    } else if (hr_rule_is_first_use(rule) || hr_window_saved_starts(saved->snapshot) == HR_STARTS_FIRST_USE) {
-        state->fixed_window = converted(words[1], left, &saved->rule, rule, now);
+    } else if (hr_rule_is_first_use(rule) || hr_window_saved_starts(restoring->snapshot) == HR_STARTS_FIRST_USE) {
+        state->fixed_window = converted(saved.used, left, &restoring->rule, rule, now);
     } else {
-        state->fixed_window = (struct hr_fixed_window){.index = hr_window_restored((int64_t)words[0], rule, saved, now),
-                                                       .used = words[1]};
+        state->fixed_window = (struct hr_fixed_window){.index = hr_window_restored(saved.index, rule, restoring, now),
+                                                       .used = saved.used};
     }
 }
 

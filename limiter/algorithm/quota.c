@@ -5,6 +5,7 @@
 #include "base/minmax.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/calendar/civil.h"
+#include "limiter/persist/packing.h"
 
 /* A count that is converted from another calendar has anchor day 0. It waits this many days for a request to set
  * one. */
@@ -120,13 +121,13 @@ static int64_t period_for_count(const struct hr_rule *rule, int64_t current)
 }
 
 /* Snapshots of protocol level 0 have only the zone file's digest, which a tzdata update changes. In a hand-over from
- * level 1 or 2, words[2] is not the zone's id, and only the digest tells. */
-static bool is_of_zone(const struct hr_counter_snapshot *snapshot, const struct hr_zone *zone)
+ * level 1 or 2, zone_id is not the zone's id, and only the digest tells. */
+static bool is_of_zone(const struct hr_saved_quota *saved, const struct hr_zone *zone)
 {
-    if (zone == NULL || snapshot->period_ns == 0) {
-        return zone == NULL && snapshot->period_ns == 0;
+    if (zone == NULL || saved->zone_digest == 0) {
+        return zone == NULL && saved->zone_digest == 0;
     }
-    return snapshot->words[2] == zone->id || snapshot->words[2] == 0 || snapshot->period_ns == zone->digest;
+    return saved->zone_id == zone->id || saved->zone_id == 0 || saved->zone_digest == zone->digest;
 }
 
 /* Moves the counter to the clock's period, unless it is in a later one. */
@@ -201,32 +202,36 @@ static bool undo(union hr_state *state, const struct hr_rule *rule, const struct
 static void save(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
                  struct hr_counter_snapshot *snapshot)
 {
-    snapshot->rate = (uint64_t)rule->unit;
-    snapshot->period_ns = rule->zone == NULL ? rule->period_ns : rule->zone->digest;
-    snapshot->words[2] = rule->zone == NULL ? context->clock->absent_zone_id : rule->zone->id;
-    snapshot->words[0] = (uint64_t)state->quota.period;
-    snapshot->words[1] = state->quota.used;
+    const struct hr_saved_quota saved = {
+        .unit = (uint64_t)rule->unit,
+        .zone_digest = rule->zone == NULL ? rule->period_ns : rule->zone->digest,
+        .zone_id = rule->zone == NULL ? context->clock->absent_zone_id : rule->zone->id,
+        .period = state->quota.period,
+        .used = state->quota.used,
+    };
+    hr_saved_quota_pack(saved, snapshot);
 }
 
 /* Hour numbers, which are Unix seconds, are the largest. West of Greenwich the first period begins before 1970. */
 static bool is_valid(const struct hr_counter_snapshot *snapshot)
 {
-    int64_t period = (int64_t)snapshot->words[0];
-    if ((snapshot->rate == HR_MONTH || snapshot->rate == HR_YEAR) && snapshot->words[0] > MONTH_NUMBER_MAX) {
+    const struct hr_saved_quota saved = hr_saved_quota_unpack(snapshot);
+    if ((saved.unit == HR_MONTH || saved.unit == HR_YEAR) && (uint64_t)saved.period > MONTH_NUMBER_MAX) {
         return false;
     }
-    return snapshot->words[1] <= HR_COST_MAX && period > -2 * HR_S_PER_DAY && period <= HR_TIME_NS_MAX / HR_NS_PER_S;
+    return saved.used <= HR_COST_MAX && saved.period > -2 * HR_S_PER_DAY &&
+           saved.period <= HR_TIME_NS_MAX / HR_NS_PER_S;
 }
 
-static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *saved,
+static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *restoring,
                     const struct hr_context *context)
 {
-    const struct hr_counter_snapshot *snapshot = saved->snapshot;
-    bool is_same = snapshot->rate == (uint64_t)rule->unit && (snapshot->is_dormant || is_of_zone(snapshot, rule->zone));
+    const struct hr_counter_snapshot *snapshot = restoring->snapshot;
+    const struct hr_saved_quota saved = hr_saved_quota_unpack(snapshot);
+    bool is_same = saved.unit == (uint64_t)rule->unit && (snapshot->is_dormant || is_of_zone(&saved, rule->zone));
     is_same |= hr_limit_id_is_cap_number(snapshot->limit.lo);
-    state->quota.period =
-        is_same ? (int64_t)snapshot->words[0] : period_for_count(rule, context->clock->current.number);
-    state->quota.used = hr_defect(LIFETIME_RESTARTS) && rule->unit == HR_LIFETIME ? 0 : snapshot->words[1];
+    state->quota.period = is_same ? saved.period : period_for_count(rule, context->clock->current.number);
+    state->quota.used = hr_defect(LIFETIME_RESTARTS) && rule->unit == HR_LIFETIME ? 0 : saved.used;
 }
 
 const struct hr_algorithm_ops hr_quota_ops = {.allocation = HR_ALLOCATION_ESCROW,

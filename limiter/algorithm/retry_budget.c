@@ -3,6 +3,7 @@
 
 #include "base/minmax.h"
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/persist/packing.h"
 
 #define STEPS HR_RETRY_BUDGET_STEPS
 
@@ -101,24 +102,25 @@ static void save(const union hr_state *state, const struct hr_rule *rule, const 
                  struct hr_counter_snapshot *snapshot)
 {
     const struct hr_retry_budget *budget = &state->retry_budget;
-    snapshot->words[0] = (uint64_t)hr_clamp_time(context->now.steady - budget->since);
-    snapshot->words[1] = (uint64_t)budget->counts[1] << 32 | budget->counts[0];
-    snapshot->words[2] = (uint64_t)budget->counts[3] << 32 | budget->counts[2];
+    const struct hr_saved_retry_budget saved = {
+        .age_ns = (uint64_t)hr_clamp_time(context->now.steady - budget->since),
+        .counts = {budget->counts[0], budget->counts[1], budget->counts[2], budget->counts[3]}};
+    hr_saved_retry_budget_pack(saved, snapshot);
 }
 
 static bool is_valid(const struct hr_counter_snapshot *snapshot)
 {
-    return hr_period_is_valid(snapshot->period_ns) && snapshot->words[0] <= (uint64_t)HR_TIME_NS_MAX;
+    return hr_period_is_valid(snapshot->period_ns) &&
+           hr_saved_retry_budget_unpack(snapshot).age_ns <= (uint64_t)HR_TIME_NS_MAX;
 }
 
-static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *saved,
+static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *restoring,
                     const struct hr_context *context)
 {
-    const uint64_t *words = saved->snapshot->words;
-    hr_ns age = words[0] < (uint64_t)HR_PERIOD_NS_MAX ? (hr_ns)words[0] : HR_PERIOD_NS_MAX;
+    const struct hr_saved_retry_budget saved = hr_saved_retry_budget_unpack(restoring->snapshot);
+    const hr_ns age = (hr_ns)hr_min(saved.age_ns, (uint64_t)HR_PERIOD_NS_MAX);
     state->retry_budget = (struct hr_retry_budget){
-        saved->at - age,
-        {(uint32_t)words[1], (uint32_t)(words[1] >> 32), (uint32_t)words[2], (uint32_t)(words[2] >> 32)}};
+        .since = restoring->at - age, .counts = {saved.counts[0], saved.counts[1], saved.counts[2], saved.counts[3]}};
 }
 
 const struct hr_algorithm_ops hr_retry_budget_ops = {.allocation = HR_ALLOCATION_NONE,

@@ -4,6 +4,7 @@
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/algorithm/window.h"
+#include "limiter/persist/packing.h"
 
 /* Negative for an early window. */
 static int64_t elapsed_ns(const struct hr_sliding_window *window, const struct hr_rule *rule, hr_ns now)
@@ -134,24 +135,26 @@ static bool undo(union hr_state *state, const struct hr_rule *rule, const struct
 static void save(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
                  struct hr_counter_snapshot *snapshot)
 {
-    snapshot->words[0] = (uint64_t)state->sliding_window.index;
-    snapshot->words[1] = state->sliding_window.previous;
-    snapshot->words[2] = state->sliding_window.current;
+    const struct hr_sliding_window *window = &state->sliding_window;
+    const struct hr_saved_sliding_window saved = {
+        .index = window->index, .previous = window->previous, .current = window->current};
+    hr_saved_sliding_window_pack(saved, snapshot);
 }
 
 static bool is_valid(const struct hr_counter_snapshot *snapshot)
 {
-    return hr_period_is_valid(snapshot->period_ns) && snapshot->words[0] <= (uint64_t)HR_TIME_NS_MAX &&
-           snapshot->words[1] <= HR_COST_MAX && snapshot->words[2] <= HR_COST_MAX;
+    const struct hr_saved_sliding_window saved = hr_saved_sliding_window_unpack(snapshot);
+    return hr_period_is_valid(snapshot->period_ns) && saved.index >= 0 && saved.index <= HR_TIME_NS_MAX &&
+           saved.previous <= HR_COST_MAX && saved.current <= HR_COST_MAX;
 }
 
-static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *saved,
+static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *restoring,
                     const struct hr_context *context)
 {
-    const uint64_t *words = saved->snapshot->words;
-    state->sliding_window = (struct hr_sliding_window){(int64_t)words[0], words[1], words[2]};
-    restate(&state->sliding_window, &saved->rule, rule, saved->old_now);
-    state->sliding_window.index = hr_window_restored(state->sliding_window.index, rule, saved, context->now.steady);
+    const struct hr_saved_sliding_window saved = hr_saved_sliding_window_unpack(restoring->snapshot);
+    state->sliding_window = (struct hr_sliding_window){saved.index, saved.previous, saved.current};
+    restate(&state->sliding_window, &restoring->rule, rule, restoring->old_now);
+    state->sliding_window.index = hr_window_restored(state->sliding_window.index, rule, restoring, context->now.steady);
 }
 
 const struct hr_algorithm_ops hr_sliding_window_ops = {.allocation = HR_ALLOCATION_GUARD,

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/persist/packing.h"
 
 extern const struct hr_algorithm_ops hr_sliding_log_ops;
 
@@ -141,34 +142,38 @@ static bool undo(union hr_state *state, const struct hr_rule *rule, const struct
     return false;
 }
 
-/* words[kind] is the packed sanction, with its remaining time (rounded up) instead of its end. */
 static void save(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
                  struct hr_counter_snapshot *snapshot)
 {
+    struct hr_saved_strikes saved;
     hr_sliding_log_ops.save(state, rule, context, snapshot);
     for (enum hr_sanction_kind kind = 0; kind < HR_SANCTION_KINDS; kind++) {
-        struct hr_sanction sanction = hr_strikes_sanction(&state->strikes, kind);
-        sanction.ends_at =
-            sanction.ends_at == 0 ? 0 : hr_ms_ceil(sanction.ends_at - context->now.steady) * HR_NS_PER_MS;
-        snapshot->words[kind] = pack(sanction);
+        const struct hr_sanction sanction = hr_strikes_sanction(&state->strikes, kind);
+        const int64_t left_ms = sanction.ends_at == 0 ? 0 : hr_ms_ceil(sanction.ends_at - context->now.steady);
+        saved.sanctions[kind] = (struct hr_saved_sanction){
+            .left_ms = (uint64_t)left_ms, .step = sanction.step, .is_block = sanction.is_block};
     }
+    hr_saved_strikes_pack(saved, snapshot);
 }
 
 static bool is_valid(const struct hr_counter_snapshot *snapshot)
 {
+    const struct hr_saved_strikes saved = hr_saved_strikes_unpack(snapshot);
     const uint64_t left_ms_max = HR_PERIOD_NS_MAX / HR_NS_PER_MS;
-    return hr_sliding_log_ops.is_valid(snapshot) && snapshot->words[HR_SANCTION_REDUCES] >> END_SHIFT <= left_ms_max &&
-           snapshot->words[HR_SANCTION_DENIES] >> END_SHIFT <= left_ms_max;
+    return hr_sliding_log_ops.is_valid(snapshot) && saved.sanctions[HR_SANCTION_REDUCES].left_ms <= left_ms_max &&
+           saved.sanctions[HR_SANCTION_DENIES].left_ms <= left_ms_max;
 }
 
-static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *saved,
+static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *restoring,
                     const struct hr_context *context)
 {
-    hr_sliding_log_ops.restore(state, rule, saved, context);
+    const struct hr_saved_strikes saved = hr_saved_strikes_unpack(restoring->snapshot);
+    hr_sliding_log_ops.restore(state, rule, restoring, context);
     for (enum hr_sanction_kind kind = 0; kind < HR_SANCTION_KINDS; kind++) {
-        struct hr_sanction sanction = unpack(saved->snapshot->words[kind]);
-        sanction.ends_at = sanction.ends_at == 0 ? 0 : after(saved->at, (uint64_t)sanction.ends_at);
-        set_sanction(&state->strikes, kind, sanction);
+        const struct hr_saved_sanction *sanction = &saved.sanctions[kind];
+        const hr_ns ends_at = sanction->left_ms == 0 ? 0 : after(restoring->at, sanction->left_ms * HR_NS_PER_MS);
+        set_sanction(&state->strikes, kind,
+                     (struct hr_sanction){.ends_at = ends_at, .step = sanction->step, .is_block = sanction->is_block});
     }
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/minmax.h"
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/persist/packing.h"
 
 /* True for the window that `now` lies in, and for an early one. */
 static inline bool hr_window_is_current(int64_t index, const struct hr_rule *rule, hr_ns now)
@@ -38,7 +39,9 @@ static inline bool hr_rule_is_first_use(const struct hr_rule *rule)
 
 static inline enum hr_window_start hr_window_saved_starts(const struct hr_counter_snapshot *snapshot)
 {
-    return snapshot->algorithm == HR_FIXED_WINDOW && snapshot->words[2] != 0 ? HR_STARTS_FIRST_USE : HR_STARTS_CLOCK;
+    const bool is_first_use =
+        snapshot->algorithm == HR_FIXED_WINDOW && hr_saved_fixed_window_unpack(snapshot).left_ns != 0;
+    return is_first_use ? HR_STARTS_FIRST_USE : HR_STARTS_CLOCK;
 }
 
 /* True if the units that were just taken have opened a first-use window. */

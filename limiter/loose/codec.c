@@ -7,6 +7,7 @@
 #include "base/minmax.h"
 #include "base/varint.h"
 #include "limiter/loose/merge.h"
+#include "limiter/persist/packing.h"
 
 enum {
     FLAG_WHOLE = 1,
@@ -277,7 +278,7 @@ void hr_usage_follow_clock(struct hr_usage_pool *pool, const struct hr_cell *cel
     if (is_log && record->presumed > 0) {
         hr_ns age_ns = hr_clamp_time(hr_clamp_time(snapshot->saved_at) - hr_clamp_time(record->presumed_at));
         record->presumed_at = hr_clamp_time(saved_at - age_ns);
-    } else if (is_window && record->period == (int64_t)snapshot->words[0]) {
+    } else if (is_window && record->period == hr_saved_fixed_window_unpack(snapshot).index) {
         record->period = cell->state.fixed_window.index;
     }
 }

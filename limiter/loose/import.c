@@ -14,6 +14,7 @@
 #include "limiter/memory/cell_check.h"
 #include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
+#include "limiter/persist/packing.h"
 
 /* --- finding the counter --- */
 
@@ -258,10 +259,12 @@ static void import_refunds(struct hr_usage_counter *counter, const struct hr_usa
                            const struct hr_usage *theirs, const struct hr_usage_origin *origin)
 {
     bool may_adopt = !report->is_repeat && !report->is_resync;
-    const struct hr_usage_report window = {.rule = report->rule, .period = (int64_t)report->snapshot->words[0]};
-    if (hr_algorithm_weighs_previous(report->rule.algorithm) &&
-        local_period(&window, origin) == counter->cell->state.sliding_window.index) {
-        hr_usage_refund_previous(counter, theirs, may_adopt, report->snapshot->words[1]);
+    if (hr_algorithm_weighs_previous(report->rule.algorithm)) {
+        const struct hr_saved_sliding_window saved = hr_saved_sliding_window_unpack(report->snapshot);
+        const struct hr_usage_report window = {.rule = report->rule, .period = saved.index};
+        if (local_period(&window, origin) == counter->cell->state.sliding_window.index) {
+            hr_usage_refund_previous(counter, theirs, may_adopt, saved.previous);
+        }
     }
     if (!hr_defect(REFUND_EARLY)) {
         hr_usage_cancel_refunds(counter, theirs, may_adopt, origin->region, report->own);

@@ -5,6 +5,7 @@
 #include "base/inline.h"
 #include "base/minmax.h"
 #include "limiter/loose/merge.h"
+#include "limiter/persist/packing.h"
 
 static bool is_last_period(const struct hr_version *version, int64_t period)
 {
@@ -141,11 +142,15 @@ void hr_previous_begin_closing(struct hr_limiter *limiter, struct hr_version *ve
                                const struct hr_counter_snapshot *snapshot)
 {
     if (version->keeps_previous || version->is_dormant || hr_version_is_strict(version) ||
-        hr_id_is_previous(snapshot->id) || !hr_quota_snapshot_has(snapshot, HR_QUOTA_SAVED_KEEPS_PREVIOUS)) {
+        hr_id_is_previous(snapshot->id) || !hr_snapshot_is_quota(snapshot)) {
+        return;
+    }
+    const struct hr_saved_quota saved = hr_saved_quota_unpack(snapshot);
+    if (!saved.keeps_previous) {
         return;
     }
     hr_quota_clock_set(&version->clock, &version->rule, limiter->now.wall);
-    if (hr_quota_is_over(&version->clock, (int64_t)snapshot->words[0])) {
+    if (hr_quota_is_over(&version->clock, saved.period)) {
         set_closing(&limiter->versions, hr_limiter_base(limiter, version), true);
         limiter->closing = (struct hr_closing){true, limiter->sweep.pass};
     }
@@ -222,8 +227,10 @@ const struct hr_counter_snapshot *hr_previous_close_snapshot(struct hr_limiter *
     if (hr_id_is_previous(snapshot->id) || !is_last_period(version, state.quota.period)) {
         return snapshot;
     }
+    struct hr_saved_quota closed = hr_saved_quota_unpack(snapshot);
+    closed.period = hr_quota_next_period(&version->clock, &version->rule, state.quota.period);
     *buffer = *snapshot;
     buffer->id = hr_previous_id(buffer->id);
-    buffer->words[0] = (uint64_t)hr_quota_next_period(&version->clock, &version->rule, state.quota.period);
+    hr_saved_quota_pack(closed, buffer);
     return buffer;
 }

@@ -13,24 +13,6 @@
 #include "limiter/memory/cell.h"
 #include "limiter/policy/terms.h"
 
-/* The bits of the cost in the first entry of a quota's snapshot. They are stored, so they must never change. */
-#define HR_QUOTA_SAVED_ASSUMED 1U        /* HR_CELL_ASSUMED */
-#define HR_QUOTA_SAVED_KEEPS_PREVIOUS 2U /* a node that lacks the limit keeps the counter for another period */
-#define HR_QUOTA_SAVED_RESET 4U          /* HR_CELL_RESET; a counter with totals has an epoch instead */
-
-static inline bool hr_quota_snapshot_has(const struct hr_counter_snapshot *snapshot, uint32_t bit)
-{
-    return hr_algorithm_has_calendar((enum hr_algorithm)snapshot->algorithm) && snapshot->entry_count > 0 &&
-           (snapshot->entries[0].cost & bit) != 0;
-}
-
-static inline uint32_t hr_quota_saved_bits(const struct hr_cell *cell, const struct hr_version *version)
-{
-    return ((cell->flags & HR_CELL_ASSUMED) != 0 ? HR_QUOTA_SAVED_ASSUMED : 0) |
-           ((cell->flags & (HR_CELL_RESET | HR_CELL_USAGE)) == HR_CELL_RESET ? HR_QUOTA_SAVED_RESET : 0) |
-           (version->keeps_previous ? HR_QUOTA_SAVED_KEEPS_PREVIOUS : 0);
-}
-
 /* True if an up-to-date cell holds the last period, and is not closed yet. Its version is selected in the context. */
 bool hr_previous_is_due(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
 

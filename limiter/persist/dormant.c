@@ -60,7 +60,7 @@ static void flip_cell(struct hr_limiter *limiter, struct hr_cell *cell, const st
     hr_usage_restore(&limiter->usage, cell, flipped, context->now.steady);
     hr_limiter_decode_snapshot(flipped, version, 0, context, &cell->state);
     hr_merge_restore_recent(limiter, cell, version, flipped);
-    if (!hr_limiter_keeps_calendar(flipped, cell)) {
+    if (hr_snapshot_is_quota(flipped) && !hr_limiter_keeps_calendar(flipped, cell)) {
         reserved.period = HR_RESERVE_NO_PERIOD;
     }
     hr_cell_follow_scope(limiter, cell, *context);

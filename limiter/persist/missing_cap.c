@@ -2,6 +2,7 @@
 
 #include "base/minmax.h"
 #include "base/u128.h"
+#include "limiter/persist/packing.h"
 
 #define ZONE_S_MAX (INT64_C(14) * 3600) /* the greatest distance from UTC */
 #define SOME_ZONE 1U /* in place of a zone's digest: the count is kept until its period is over in every zone */
@@ -44,6 +45,11 @@ bool hr_missing_cap_may_be_current(int64_t label, struct hr_wall now)
     return find_unit(label, now, &unit) || find_length_ns(label, now) != 0;
 }
 
+static uint64_t used_of(const struct hr_lone_usage *usage)
+{
+    return hr_min((uint64_t)usage->spent, HR_COST_MAX);
+}
+
 static bool fill_quota(const struct hr_lone_usage *usage, struct hr_now now, struct hr_counter_snapshot *snapshot)
 {
     enum hr_calendar_unit unit;
@@ -51,9 +57,9 @@ static bool fill_quota(const struct hr_lone_usage *usage, struct hr_now now, str
         return false;
     }
     snapshot->algorithm = HR_QUOTA;
-    snapshot->rate = (uint64_t)unit;
-    snapshot->period_ns = SOME_ZONE;
-    snapshot->words[0] = (uint64_t)usage->label;
+    const struct hr_saved_quota saved = {
+        .unit = (uint64_t)unit, .zone_digest = SOME_ZONE, .period = usage->label, .used = used_of(usage)};
+    hr_saved_quota_pack(saved, snapshot);
     return true;
 }
 
@@ -65,7 +71,8 @@ static bool fill_window(const struct hr_lone_usage *usage, struct hr_now now, st
     }
     snapshot->algorithm = HR_FIXED_WINDOW;
     snapshot->period_ns = (uint64_t)length_ns;
-    snapshot->words[0] = (uint64_t)(now.steady / length_ns);
+    hr_saved_fixed_window_pack((struct hr_saved_fixed_window){.index = now.steady / length_ns, .used = used_of(usage)},
+                               snapshot);
     return true;
 }
 
@@ -81,8 +88,7 @@ static bool fill_bucket(const struct hr_lone_usage *usage, struct hr_counter_sna
     snapshot->algorithm = HR_TOKEN_BUCKET;
     snapshot->rate = STAND_IN_RATE;
     snapshot->period_ns = HR_MISSING_CAP_BUCKET_NS;
-    snapshot->words[0] = debt.hi;
-    snapshot->words[1] = debt.lo;
+    hr_saved_bucket_pack((struct hr_saved_bucket){.debt = debt}, snapshot);
     return true;
 }
 
@@ -93,7 +99,6 @@ bool hr_missing_cap_snapshot(const struct hr_lone_usage *usage, uint32_t form, s
         .id = usage->id,
         .limit = {.lo = usage->number},
         .saved_at = now.steady,
-        .words = {0, hr_min((uint64_t)usage->spent, HR_COST_MAX)},
     };
     if (usage->is_bucket) {
         return form == 0 && fill_bucket(usage, ret_snapshot);
@@ -104,7 +109,7 @@ bool hr_missing_cap_snapshot(const struct hr_lone_usage *usage, uint32_t form, s
 uint64_t hr_missing_cap_bucket_spent(const struct hr_counter_snapshot *snapshot, const struct hr_rule *rule,
                                      int64_t elapsed_ns)
 {
-    const struct hr_u128 debt = {snapshot->words[0], snapshot->words[1]};
+    const struct hr_u128 debt = hr_saved_bucket_unpack(snapshot).debt;
     const uint64_t left_ns = hr_u128_saturate(hr_u128_div(debt, STAND_IN_RATE), HR_MISSING_CAP_BUCKET_NS);
     const uint64_t level =
         hr_u128_saturate(hr_u128_sub_floor(debt, hr_u128_mul(left_ns, STAND_IN_RATE)), STAND_IN_RATE - 1);

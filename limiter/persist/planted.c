@@ -5,6 +5,7 @@
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/persist/packing.h"
 
 /* In the order of each source's three rows in HR_DEFECT_LIST. */
 enum damage { DOUBLED, EMPTIED, AGED };
@@ -16,11 +17,10 @@ static const enum hr_defect first_defects[HR_SOURCE_COUNT] = {
     [HR_FROM_BACKUP] = HR_DEFECT_BACKUP_DOUBLED,
 };
 
-/* snapshot.h says which words are amounts. */
+/* Multiplies what the counter has spent. */
 static void scale(struct hr_counter_snapshot *counter, uint32_t factor)
 {
     const enum hr_algorithm algorithm = (enum hr_algorithm)counter->algorithm;
-    uint64_t *words = counter->words;
     if (hr_algorithm_has_log(algorithm)) {
         for (uint32_t i = 0; i < counter->entry_count; i++) {
             counter->entries[i].cost *= factor;
@@ -28,10 +28,29 @@ static void scale(struct hr_counter_snapshot *counter, uint32_t factor)
         return;
     }
     if (hr_algorithm_is_bucket(algorithm)) {
-        words[0] = words[0] * factor + hr_u128_mul(words[1], factor).hi;
+        const struct hr_u128 debt = hr_saved_bucket_unpack(counter).debt;
+        struct hr_saved_bucket saved = {.debt = hr_u128_mul(debt.lo, factor)};
+        saved.debt.hi += debt.hi * factor;
+        hr_saved_bucket_pack(saved, counter);
+    } else if (hr_snapshot_is_quota(counter)) {
+        struct hr_saved_quota saved = hr_saved_quota_unpack(counter);
+        saved.used *= factor;
+        hr_saved_quota_pack(saved, counter);
+    } else if (algorithm == HR_FIXED_WINDOW) {
+        struct hr_saved_fixed_window saved = hr_saved_fixed_window_unpack(counter);
+        saved.used *= factor;
+        hr_saved_fixed_window_pack(saved, counter);
+    } else if (algorithm == HR_SLIDING_WINDOW) {
+        struct hr_saved_sliding_window saved = hr_saved_sliding_window_unpack(counter);
+        saved.previous *= factor;
+        saved.current *= factor;
+        hr_saved_sliding_window_pack(saved, counter);
+    } else if (algorithm == HR_RETRY_BUDGET) {
+        struct hr_saved_retry_budget saved = hr_saved_retry_budget_unpack(counter);
+        saved.counts[0] *= factor;
+        saved.counts[1] *= factor;
+        hr_saved_retry_budget_pack(saved, counter);
     }
-    words[1] *= factor;
-    words[2] *= hr_algorithm_weighs_previous(algorithm) ? factor : 1;
     counter->reserved_units *= hr_min(factor, 1U);
 }
 
@@ -65,8 +84,10 @@ const struct hr_arrival *hr_planted_damage(const struct hr_arrival *arrival, str
     buffer->arrival.counter = counter;
     if (damage != AGED) {
         scale(counter, damage == DOUBLED ? 2 : 0);
-    } else if (hr_algorithm_has_calendar((enum hr_algorithm)counter->algorithm)) {
-        counter->words[0] = (uint64_t)period_before((enum hr_calendar_unit)counter->rate, (int64_t)counter->words[0]);
+    } else if (hr_snapshot_is_quota(counter)) {
+        struct hr_saved_quota saved = hr_saved_quota_unpack(counter);
+        saved.period = period_before((enum hr_calendar_unit)saved.unit, saved.period);
+        hr_saved_quota_pack(saved, counter);
     } else {
         buffer->arrival.age = hr_age_measured(hr_age_ns(arrival->age) + (hr_ns)counter->period_ns);
     }

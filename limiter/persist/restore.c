@@ -9,13 +9,22 @@
 #include "limiter/persist/missing_cap.h"
 #include "limiter/persist/save.h"
 
+/* The numbers of the rule that a counter was saved under. A snapshot has no field for the capacity. */
+static struct hr_rule saved_numbers(const struct hr_counter_snapshot *snapshot, uint64_t capacity)
+{
+    struct hr_rule numbers = {.capacity = capacity};
+    if (!hr_snapshot_is_quota(snapshot)) {
+        numbers.rate = snapshot->rate;
+        numbers.period_ns = snapshot->period_ns;
+    }
+    return numbers;
+}
+
 static struct hr_version *inline_version_of(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot)
 {
-    struct hr_rule rule = {.algorithm = (enum hr_algorithm)snapshot->algorithm,
-                           .capacity = snapshot->limit.hi,
-                           .rate = snapshot->rate,
-                           .period_ns = snapshot->period_ns,
-                           .starts = hr_window_saved_starts(snapshot)};
+    struct hr_rule rule = saved_numbers(snapshot, snapshot->limit.hi);
+    rule.algorithm = (enum hr_algorithm)snapshot->algorithm;
+    rule.starts = hr_window_saved_starts(snapshot);
     if (!hr_algorithm_has_rate(rule.algorithm) || hr_rule_fault(&rule) != NULL) {
         return NULL;
     }
@@ -38,16 +47,15 @@ static struct hr_version *variant_of(struct hr_limiter *limiter, const struct hr
     if (number != 0 && hr_limit_id_is_cap_number(snapshot->limit.lo)) {
         return base;
     }
-    const struct hr_rule numbers = {
-        .capacity = snapshot->limit.hi ^ base->limit_id.hi, .rate = snapshot->rate, .period_ns = snapshot->period_ns};
+    const struct hr_rule numbers = saved_numbers(snapshot, snapshot->limit.hi ^ base->limit_id.hi);
     if (number == 0 || numbers.capacity > HR_COST_MAX) {
         return NULL;
     }
     if (snapshot->algorithm == HR_STRIKES) {
         return hr_versions_strikes(versions, base, limiter->sweep.pass);
     }
-    if (numbers.capacity == 0 &&
-        hr_rule_slows_debt(&numbers, &base->rule, (struct hr_u128){snapshot->words[0], snapshot->words[1]})) {
+    if (numbers.capacity == 0 && hr_algorithm_is_bucket(base->rule.algorithm) &&
+        hr_rule_slows_debt(&numbers, &base->rule, hr_saved_bucket_unpack(snapshot).debt)) {
         return hr_versions_at_rate(versions, base, &numbers, limiter->sweep.pass);
     }
     return numbers.capacity == 0 ? base : hr_versions_variant_or_base(versions, base, &numbers, limiter->sweep.pass);
@@ -106,12 +114,16 @@ void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 co
 
 struct hr_reserved hr_limiter_reserved_of(const struct hr_counter_snapshot *snapshot, const struct hr_cell *cell)
 {
-    const bool has_entry = hr_algorithm_has_calendar((enum hr_algorithm)snapshot->algorithm) &&
-                           snapshot->entry_count > HR_SNAPSHOT_RESERVED_PERIOD;
-    const uint64_t period = has_entry ? snapshot->entries[HR_SNAPSHOT_RESERVED_PERIOD].age_ns : UINT64_MAX;
-    const bool is_valid = period <= HR_TIME_NS_MAX / HR_NS_PER_S && hr_limiter_keeps_calendar(snapshot, cell);
-    return (struct hr_reserved){snapshot->reserved_units, is_valid ? (int64_t)period : HR_RESERVE_NO_PERIOD,
-                                snapshot->may_owe};
+    struct hr_reserved reserved = {snapshot->reserved_units, HR_RESERVE_NO_PERIOD, snapshot->may_owe};
+    if (!hr_snapshot_is_quota(snapshot)) {
+        return reserved;
+    }
+    const struct hr_saved_quota saved = hr_saved_quota_unpack(snapshot);
+    const bool is_valid = saved.reserved_period >= 0 && saved.reserved_period <= HR_TIME_NS_MAX / HR_NS_PER_S;
+    if (saved.has_reserved_period && is_valid && hr_limiter_keeps_calendar(snapshot, cell)) {
+        reserved.period = saved.reserved_period;
+    }
+    return reserved;
 }
 
 /* True if a quota's reserved units can only have been spent in a past period; the cell is then in that period. If the
@@ -161,8 +173,8 @@ static enum hr_err check_dormant(struct hr_limiter *limiter, const struct hr_cou
                                  struct hr_version **ret_version)
 {
     const enum hr_algorithm algorithm = (enum hr_algorithm)snapshot->algorithm;
-    bool has_valid_period = hr_algorithm_has_calendar(algorithm) ? snapshot->rate < HR_CALENDAR_UNITS
-                                                                 : hr_period_is_valid(snapshot->period_ns);
+    bool has_valid_period = hr_snapshot_is_quota(snapshot) ? hr_saved_quota_unpack(snapshot).unit < HR_CALENDAR_UNITS
+                                                           : hr_period_is_valid(snapshot->period_ns);
     if (!hr_snapshot_is_long_lived(snapshot) || !has_valid_period || !hr_algorithm(algorithm)->is_valid(snapshot) ||
         !hr_usage_is_valid(snapshot)) {
         return HR_E_CORRUPT;
@@ -173,7 +185,7 @@ static enum hr_err check_dormant(struct hr_limiter *limiter, const struct hr_cou
         limiter->budget.accounts[HR_ACCOUNT_DORMANT].refused += limiter->versions.last_deleted != snapshot->limit.lo;
         return HR_E_NOT_FOUND;
     }
-    (*ret_version)->keeps_previous |= hr_quota_snapshot_has(snapshot, HR_QUOTA_SAVED_KEEPS_PREVIOUS);
+    (*ret_version)->keeps_previous |= hr_snapshot_is_quota(snapshot) && hr_saved_quota_unpack(snapshot).keeps_previous;
     return HR_OK;
 }
 
@@ -215,7 +227,7 @@ void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, stru
     bool is_in_bounds = elapsed_ns < HR_TIME_NS_MAX - saved_at;
     const struct hr_restoring saved = {
         .snapshot = snapshot,
-        .rule = {.capacity = version->rule.capacity, .rate = snapshot->rate, .period_ns = snapshot->period_ns},
+        .rule = saved_numbers(snapshot, version->rule.capacity),
         .at = hr_clamp_time(context->now.steady - elapsed_ns),
         .old_now = is_in_bounds ? saved_at + elapsed_ns : HR_TIME_NS_MAX,
     };

@@ -4,6 +4,7 @@
 #define HR_LIMITER_PERSIST_RESTORE_H
 
 #include "limiter/memory/cell.h"
+#include "limiter/persist/packing.h"
 #include "limiter/persist/snapshot.h"
 
 /* Returns the snapshot, or a flipped copy in `buffer` if the counter is dormant here but live in the snapshot, or the
@@ -31,7 +32,7 @@ void hr_limiter_remove_presumed(union hr_state *state, const struct hr_rule *rul
 /* For a quota that was decoded from the snapshot: false if the cell numbers its periods differently. */
 static inline bool hr_limiter_keeps_calendar(const struct hr_counter_snapshot *snapshot, const struct hr_cell *cell)
 {
-    return cell->state.quota.period == (int64_t)snapshot->words[0];
+    return cell->state.quota.period == hr_saved_quota_unpack(snapshot).period;
 }
 
 /* The reserved units of a snapshot that was decoded into the cell. */

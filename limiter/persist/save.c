@@ -5,6 +5,7 @@
 #include "limiter/memory/cell.h"
 #include "limiter/memory/previous.h"
 #include "limiter/persist/merge.h"
+#include "limiter/persist/packing.h"
 
 bool hr_limiter_is_urgent(const struct hr_limiter *limiter)
 {
@@ -51,6 +52,16 @@ static void save_rule(const struct hr_version *version, struct hr_counter_snapsh
     snapshot->period_ns = rule->period_ns;
 }
 
+static void save_quota_flags(const struct hr_cell *cell, const struct hr_version *version,
+                             struct hr_counter_snapshot *snapshot)
+{
+    struct hr_saved_quota saved = hr_saved_quota_unpack(snapshot);
+    saved.is_assumed = (cell->flags & HR_CELL_ASSUMED) != 0;
+    saved.was_reset = (cell->flags & (HR_CELL_RESET | HR_CELL_USAGE)) == HR_CELL_RESET;
+    saved.keeps_previous = version->keeps_previous;
+    hr_saved_quota_pack(saved, snapshot);
+}
+
 bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
                             struct hr_counter_snapshot *snapshot)
 {
@@ -62,13 +73,11 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
     snapshot->limit = hr_version_stored_id(version);
     snapshot->saved_at = context->now.steady;
     snapshot->reserved_units = 0;
-    snapshot->words[0] = snapshot->words[1] = snapshot->words[2] = 0;
-    snapshot->entry_count = 0; /* the array is not cleared, for speed: most counters have no entries */
+    hr_snapshot_clear_state(snapshot);
     save_rule(version, snapshot);
     hr_algorithm(version->rule.algorithm)->save(&cell->state, &version->rule, context, snapshot);
-    if (hr_algorithm_has_calendar(version->rule.algorithm) && hr_quota_saved_bits(cell, version) != 0) {
-        snapshot->entries[snapshot->entry_count++] =
-            (struct hr_entry_snapshot){.cost = hr_quota_saved_bits(cell, version)};
+    if (hr_snapshot_is_quota(snapshot)) {
+        save_quota_flags(cell, version, snapshot);
     }
     snapshot->usage_bytes = 0;
     if (cell->flags & HR_CELL_USAGE) {
@@ -81,14 +90,13 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
 static void save_reserved_period(const struct hr_cell *cell, int64_t period, struct hr_counter_snapshot *snapshot)
 {
     const struct hr_quota *quota = &cell->state.quota;
+    struct hr_saved_quota saved = hr_saved_quota_unpack(snapshot);
     if (quota->period < period && quota->used == 0 && quota->recent == 0 && snapshot->usage_bytes == 0) {
-        snapshot->words[0] = (uint64_t)period;
+        saved.period = period;
     }
-    if (snapshot->entry_count == 0) {
-        snapshot->entries[0] = (struct hr_entry_snapshot){0};
-    }
-    snapshot->entries[HR_SNAPSHOT_RESERVED_PERIOD] = (struct hr_entry_snapshot){.age_ns = (uint64_t)period};
-    snapshot->entry_count = HR_SNAPSHOT_RESERVED_PERIOD + 1;
+    saved.has_reserved_period = true;
+    saved.reserved_period = period;
+    hr_saved_quota_pack(saved, snapshot);
 }
 
 void hr_limiter_save_reserve(struct hr_limiter *limiter, const struct hr_cell *cell,
@@ -96,7 +104,7 @@ void hr_limiter_save_reserve(struct hr_limiter *limiter, const struct hr_cell *c
 {
     snapshot->reserved_units = hr_reserve_bound(&limiter->reserves, cell->reserve);
     snapshot->may_owe = snapshot->reserved_units > 0 && limiter->reserves.reserves[cell->reserve].may_owe;
-    if (snapshot->reserved_units == 0 || !hr_algorithm_has_calendar((enum hr_algorithm)snapshot->algorithm)) {
+    if (snapshot->reserved_units == 0 || !hr_snapshot_is_quota(snapshot)) {
         return;
     }
     const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];

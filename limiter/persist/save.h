@@ -41,7 +41,7 @@ bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, stru
 #define HR_DEBTS_MAX 22
 struct hr_debt {
     struct hr_id128 id;
-    uint64_t debt; /* words[1] of a snapshot with words[0] and reserved units of 0 */
+    uint64_t debt; /* hr_saved_bucket.debt, of a bucket without reserved units whose debt fits into 64 bits */
 };
 uint32_t hr_limiter_next_debts(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_shared,
                                struct hr_debt ret_debts[HR_DEBTS_MAX]);
@@ -86,7 +86,7 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
 /* Empties the debt log, and marks its cells dirty in the table instead. */
 void hr_limiter_spill_notes(struct hr_limiter *limiter);
 
-/* Adds an up-to-date cell's reserve to its snapshot, which is otherwise complete. */
+/* Adds an up-to-date cell's reserve to its snapshot. */
 void hr_limiter_save_reserve(struct hr_limiter *limiter, const struct hr_cell *cell,
                              struct hr_counter_snapshot *snapshot);
 

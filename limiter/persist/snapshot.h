@@ -27,27 +27,25 @@ struct hr_entry_snapshot {
 
 struct hr_counter_snapshot {
     struct hr_id128 id;
-    struct hr_id128 limit; /* hr_version_stored_id of its version */
-    uint8_t algorithm;     /* enum hr_algorithm */
-    bool is_dormant;       /* the sender has no limit for it, and `id` is its dormant id (dormant.h) */
-    bool may_owe;          /* reserved_units may have been spent beyond the limit */
-    uint32_t shape;        /* hash of the key and placement of a long-lived counter's limit; 0: not known */
-    uint64_t rate, period_ns;
-    hr_ns saved_at;          /* steady time of the process that saved it */
-    uint64_t reserved_units; /* durability reserved: units that may have been spent since the snapshot */
-    /* buckets: debt in 1/N ns, high and low half. Fixed window: index, used, and from first use the ns that are left.
-     * Sliding window: index, previous, current. Quota: period, used, the zone's id. */
-    uint64_t words[3];
+    struct hr_id128 limit;    /* hr_version_stored_id of its version */
+    uint8_t algorithm;        /* enum hr_algorithm */
+    bool is_dormant;          /* the sender has no limit for it, and `id` is its dormant id (dormant.h) */
+    bool may_owe;             /* reserved_units may have been spent beyond the limit */
+    uint32_t shape;           /* hash of the key and placement of a long-lived counter's limit; 0: not known */
+    uint64_t rate, period_ns; /* of its rule. A quota has neither, and packs its calendar here */
+    hr_ns saved_at;           /* steady time of the process that saved it */
+    uint64_t reserved_units;  /* durability reserved: units that may have been spent since the snapshot */
+    uint64_t words[3];        /* packed by its algorithm (packing.h) */
     uint32_t entry_count;
-    struct hr_entry_snapshot
-        entries[HR_SNAPSHOT_ENTRIES_MAX]; /* log, oldest first; quota: a cost has HR_QUOTA_SAVED_ bits */
+    struct hr_entry_snapshot entries[HR_SNAPSHOT_ENTRIES_MAX]; /* a log's, oldest first. A quota packs up to two */
     uint8_t usage_bytes;
     uint8_t usage[HR_SNAPSHOT_USAGE_BYTES_MAX]; /* loose caps: limiter/loose/codec.h */
 };
 
-/* The age of this entry of a quota is the last period in which reserved_units may have been spent. Releases below
- * protocol level 4 neither write nor read it. */
-#define HR_SNAPSHOT_RESERVED_PERIOD 1
+static inline bool hr_snapshot_is_quota(const struct hr_counter_snapshot *snapshot)
+{
+    return hr_algorithm_has_calendar((enum hr_algorithm)snapshot->algorithm);
+}
 
 /* Quotas, strikes, and rates with at least this period outlive their limit (dormant.h). */
 #define HR_LONG_LIVED_NS_MIN (3600 * (uint64_t)HR_NS_PER_S)
@@ -55,7 +53,8 @@ bool hr_algorithm_is_long_lived(enum hr_algorithm algorithm, uint64_t period_ns)
 
 static inline bool hr_snapshot_is_long_lived(const struct hr_counter_snapshot *snapshot)
 {
-    return hr_algorithm_is_long_lived((enum hr_algorithm)snapshot->algorithm, snapshot->period_ns);
+    return hr_snapshot_is_quota(snapshot) ||
+           hr_algorithm_is_long_lived((enum hr_algorithm)snapshot->algorithm, snapshot->period_ns);
 }
 
 /* A counter that came from the ledger of strict caps while its limit was missing (strict/lone.h) has the cap's

@@ -5,6 +5,7 @@
 #include "base/minmax.h"
 #include "limiter/algorithm/window.h"
 #include "limiter/memory/budget.h"
+#include "limiter/persist/packing.h"
 #include "limiter/policy/version.h"
 
 /* Version numbers that inline rules must leave for limits, and that `throttle` rules must leave for shares. */
@@ -248,18 +249,23 @@ static bool is_deleted(struct hr_versions *versions, uint64_t name, const struct
     return versions->last_deleted == name;
 }
 
-/* A snapshot lacks the capacity, which does not affect when a counter expires. A quota's period_ns is the digest of its
- * zone (quota.h). */
+/* A snapshot lacks the capacity, which does not affect when a counter expires. */
 static struct hr_rule dormant_rule(const struct hr_counter_snapshot *snapshot)
 {
     const enum hr_algorithm algorithm = (enum hr_algorithm)snapshot->algorithm;
-    bool is_quota = hr_algorithm_has_calendar(algorithm);
-    return (struct hr_rule){.algorithm = algorithm,
-                            .unit = is_quota ? (enum hr_calendar_unit)snapshot->rate : HR_HOUR,
-                            .capacity = hr_algorithm_has_log(algorithm) ? HR_LOG_LIMIT_MAX : HR_COST_MAX,
-                            .rate = is_quota ? 0 : snapshot->rate,
-                            .period_ns = snapshot->period_ns,
-                            .starts = hr_window_saved_starts(snapshot)};
+    struct hr_rule rule = {.algorithm = algorithm,
+                           .unit = HR_HOUR,
+                           .capacity = hr_algorithm_has_log(algorithm) ? HR_LOG_LIMIT_MAX : HR_COST_MAX,
+                           .starts = hr_window_saved_starts(snapshot)};
+    if (hr_snapshot_is_quota(snapshot)) {
+        const struct hr_saved_quota saved = hr_saved_quota_unpack(snapshot);
+        rule.unit = (enum hr_calendar_unit)saved.unit;
+        rule.period_ns = saved.zone_digest;
+    } else {
+        rule.rate = snapshot->rate;
+        rule.period_ns = snapshot->period_ns;
+    }
+    return rule;
 }
 
 struct hr_version *hr_versions_dormant(struct hr_versions *versions, const struct hr_counter_snapshot *snapshot,
@@ -290,7 +296,7 @@ struct hr_version *hr_versions_dormant(struct hr_versions *versions, const struc
     version->shape = snapshot->shape;
     if (hr_algorithm_has_calendar(rule.algorithm) && rule.period_ns != 0) {
         version->clock.is_zone_absent = true;
-        version->clock.absent_zone_id = (uint32_t)snapshot->words[2];
+        version->clock.absent_zone_id = (uint32_t)hr_saved_quota_unpack(snapshot).zone_id;
     }
     versions->dormant_count++;
     return version;

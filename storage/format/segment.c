@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/load.h"
 #include "base/varint.h"
+#include "limiter/persist/packing.h"
 
 #define TAG_RULE 0x10
 #define TAG_FORGOTTEN 0x20
@@ -213,8 +214,8 @@ static void read_numbers(struct hr_le_reader *in, struct hr_counter_snapshot *sn
 
 static void read_debt(struct hr_le_reader *in, struct hr_counter_snapshot *snapshot)
 {
-    snapshot->reserved_units = snapshot->words[0] = snapshot->words[2] = 0;
-    snapshot->words[1] = hr_le_read_u64(in);
+    snapshot->reserved_units = 0;
+    hr_saved_bucket_pack((struct hr_saved_bucket){.debt.lo = hr_le_read_u64(in)}, snapshot);
 }
 
 static void read_counter(struct hr_segment_reader *reader, uint8_t tag, struct hr_counter_snapshot *snapshot)
