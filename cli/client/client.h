@@ -163,7 +163,8 @@ struct hr_decision_look {
 
 void hr_decision_print(FILE *out, const struct hr_response_decision *decision, const struct hr_decision_look *look);
 
-void hr_decision_print_json(FILE *out, const struct hr_response_decision *decision);
+/* False: not enough memory, as errno says; nothing was printed. */
+bool hr_decision_print_json(FILE *out, const struct hr_response_decision *decision);
 
 /* True if `out` is a terminal, unless NO_COLOR (no-color.org) is set, or TERM is unset or "dumb". */
 bool hr_colour_is_wanted(FILE *out);

@@ -29,7 +29,9 @@ static int print_decision(const struct hr_ask *ask, struct hr_client *client, bo
         return hr_ask_garbage(client);
     }
     if (ask->json) {
-        hr_decision_print_json(stdout, &decision);
+        if (!hr_decision_print_json(stdout, &decision)) {
+            return hr_cmd_fail_errno("cannot print the decision", "");
+        }
     } else {
         const struct hr_decision_look look = {.peek = is_peek, .colour = hr_colour_is_wanted(stdout)};
         hr_decision_print(stdout, &decision, &look);

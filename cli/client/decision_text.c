@@ -210,59 +210,16 @@ void hr_decision_print(FILE *out, const struct hr_response_decision *decision, c
 
 /* For scripts */
 
-static const char *bool_text(bool value)
+bool hr_decision_print_json(FILE *out, const struct hr_response_decision *decision)
 {
-    return value ? "true" : "false";
-}
-
-static void print_row_json(FILE *out, const struct hr_response_row *row)
-{
-    (void)fputs("{\"name\":", out);
-    hr_text_print_json(out, row->name);
-    (void)fprintf(out,
-                  ",\"allowed\":%s,\"mode\":\"%s\",\"limit\":%" PRIu64 ",\"remaining\":%" PRIu64
-                  ",\"retry_after_ms\":%" PRId64 ",\"reset_after_ms\":%" PRId64,
-                  bool_text(row->allowed), hr_mode_name(row->mode), row->limit, row->remaining, row->retry_after_ms,
-                  row->reset_after_ms);
-    if (row->is_shared) {
-        (void)fprintf(out, ",\"region_remaining\":%" PRIu64, row->region_remaining);
+    struct hr_packer measured = {0};
+    hr_answer_checked(decision, &measured);
+    struct hr_packer line = {.at = malloc(measured.wanted), .room = measured.wanted};
+    if (line.at == NULL) {
+        return false;
     }
-    (void)fputs(row->wants_share ? ",\"share\":true" : "", out);
-    if (row->has_lease) {
-        char digits[HR_LEASE_TEXT_BYTES];
-        hr_hex_write(row->lease, digits);
-        (void)fprintf(out, ",\"lease\":\"%.*s\"", HR_LEASE_TEXT_BYTES, digits);
-    }
-    (void)fputc('}', out);
-}
-
-void hr_decision_print_json(FILE *out, const struct hr_response_decision *decision)
-{
-    (void)fprintf(out, "{\"allowed\":%s,\"action\":\"%s\",\"decided_by\":", bool_text(decision->allowed),
-                  hr_action_name(decision->action));
-    if (decision->decided_by.bytes > 0) {
-        hr_text_print_json(out, decision->decided_by);
-    } else {
-        (void)fputs("null", out);
-    }
-    if (decision->reason.bytes > 0) {
-        (void)fputs(",\"reason\":", out);
-        hr_text_print_json(out, decision->reason);
-    }
-    (void)fputs(decision->warning ? ",\"warning\":true" : "", out);
-    if (decision->warning_percent > 0) {
-        (void)fprintf(out, ",\"warning_percent\":%" PRIu64, decision->warning_percent);
-    }
-    (void)fputs(decision->refundable ? ",\"refundable\":true" : "", out);
-    (void)fprintf(out, ",\"retry_after_ms\":%" PRId64 ",\"delay_ms\":%" PRId64 ",\"limits\":[",
-                  decision->retry_after_ms, decision->delay_ms);
-    for (uint32_t i = 0; i < decision->row_count; i++) {
-        (void)fputs(i > 0 ? "," : "", out);
-        print_row_json(out, &decision->rows[i]);
-    }
-    (void)fputs("],\"node\":", out);
-    hr_text_print_json(out, decision->node);
-    (void)fputs(",\"region\":", out);
-    hr_text_print_json(out, decision->region);
-    (void)fputs(decision->degraded ? ",\"degraded\":true}\n" : "}\n", out);
+    hr_answer_checked(decision, &line);
+    (void)fwrite(line.at, 1, line.wanted, out);
+    free(line.at);
+    return true;
 }

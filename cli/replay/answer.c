@@ -2,12 +2,20 @@
 
 #include "base/assert.h"
 #include "cli/replay/replay.h"
+#include "rpc/api/decision_fields.h"
 #include "rpc/api/hex.h"
 #include "rpc/api/usage.h"
 #include "rpc/msgpack/json_out.h"
 #include "rpc/msgpack/to_json.h"
 
-static void put_signed(struct hr_packer *out, int64_t number)
+/* The values, by type. */
+
+#define put_text hr_json_text
+#define put_flag hr_json_bool
+#define put_whole hr_json_whole
+#define put_in_region hr_json_whole
+
+static void put_wait(struct hr_packer *out, int64_t number)
 {
     if (number < 0) {
         HR_JSON_PUT(out, "-");
@@ -15,75 +23,117 @@ static void put_signed(struct hr_packer *out, int64_t number)
     hr_json_whole(out, number < 0 ? 0 - (uint64_t)number : (uint64_t)number);
 }
 
-static void put_row(struct hr_packer *out, const struct hr_row *row)
+static void put_text_or_nil(struct hr_packer *out, struct hr_span text)
 {
-    HR_JSON_PUT(out, "{\"name\":");
-    hr_json_name(out, row->limit->name);
-    HR_JSON_PUT(out, ",\"allowed\":");
-    hr_json_bool(out, row->allowed);
-    HR_JSON_PUT(out, ",\"mode\":");
-    hr_json_name(out, hr_span_of(hr_mode_name(hr_row_mode(row))));
-    HR_JSON_PUT(out, ",\"limit\":");
-    hr_json_whole(out, hr_row_capacity(row));
-    HR_JSON_PUT(out, ",\"remaining\":");
-    hr_json_whole(out, row->remaining);
-    HR_JSON_PUT(out, ",\"retry_after_ms\":");
-    put_signed(out, row->retry_after_ms);
-    HR_JSON_PUT(out, ",\"reset_after_ms\":");
-    put_signed(out, row->reset_after_ms);
-    if (row->has_lease) {
-        char digits[HR_LEASE_TEXT_BYTES];
-        hr_hex_write(row->lease, digits);
-        HR_JSON_PUT(out, ",\"lease\":");
-        hr_json_name(out, (struct hr_span){digits, sizeof(digits)});
-    }
-    HR_JSON_PUT(out, "}");
-}
-
-/* All that follows the opening brace. */
-static void put_decision(struct hr_packer *out, const struct hr_decision *decision)
-{
-    const struct hr_span decider = hr_decision_decider(decision);
-    HR_JSON_PUT(out, "\"allowed\":");
-    hr_json_bool(out, decision->allowed);
-    HR_JSON_PUT(out, ",\"action\":");
-    hr_json_name(out, hr_span_of(hr_action_name(decision->action)));
-    HR_JSON_PUT(out, ",\"decided_by\":");
-    if (decider.bytes == 0) {
+    if (text.bytes == 0) {
         HR_JSON_PUT(out, "null");
     } else {
-        hr_json_name(out, decider);
+        put_text(out, text);
     }
-    if (decision->reason != HR_REASON_NONE) {
-        HR_JSON_PUT(out, ",\"reason\":");
-        hr_json_name(out, hr_span_of(hr_reason_name(decision->reason)));
+}
+
+static void put_mode(struct hr_packer *out, enum hr_mode mode)
+{
+    hr_json_name(out, hr_span_of(hr_mode_name(mode)));
+}
+
+static void put_action(struct hr_packer *out, enum hr_action action)
+{
+    hr_json_name(out, hr_span_of(hr_action_name(action)));
+}
+
+static void put_lease(struct hr_packer *out, struct hr_id128 lease)
+{
+    char digits[HR_LEASE_TEXT_BYTES];
+    hr_hex_write(lease, digits);
+    hr_json_name(out, (struct hr_span){digits, sizeof(digits)});
+}
+
+/* A JSON object that is being written. */
+struct object {
+    struct hr_packer *out;
+    unsigned output; /* HR_IN_CHECK or HR_IN_REPLAY */
+    bool is_verdict; /* the fields with HR_IN_VERDICT are being written, or else the others */
+    char separator;  /* before the next key */
+};
+
+/* False: the field is not written now. */
+static bool put_key(struct object *object, struct hr_span quoted_key, unsigned traits)
+{
+    if ((traits & object->output) == 0 || ((traits & HR_IN_VERDICT) != 0) != object->is_verdict) {
+        return false;
     }
-    if (decision->warning) {
-        HR_JSON_PUT(out, ",\"warning\":true");
+    hr_pack_byte(object->out, (uint8_t)object->separator);
+    hr_pack_raw(object->out, quoted_key.at, quoted_key.bytes);
+    object->separator = ',';
+    return true;
+}
+
+#define PUT_FIELD(key, member, type, traits, value)         \
+    if (put_key(object, HR_SPAN("\"" key "\":"), traits)) { \
+        put_##type(object->out, fields->member);            \
     }
-    if (decision->warning_percent > 0) {
-        HR_JSON_PUT(out, ",\"warning_percent\":");
-        hr_json_whole(out, decision->warning_percent);
+#define PUT_IF_SET(key, member, type, traits, value) \
+    if (HR_IS_SET_##type(fields, member)) {          \
+        PUT_FIELD(key, member, type, traits, value)  \
     }
-    HR_JSON_PUT(out, ",\"retry_after_ms\":");
-    put_signed(out, decision->retry_after_ms);
-    HR_JSON_PUT(out, ",\"delay_ms\":");
-    put_signed(out, decision->delay_ms);
-    HR_JSON_PUT(out, ",\"limits\":[");
-    for (uint32_t i = 0; i < decision->row_count; i++) {
+
+static void put_row(struct object *object, const struct hr_response_row *fields)
+{
+    HR_ROW_BASE_LIST(PUT_FIELD)
+    HR_ROW_OPTIONAL_LIST(PUT_IF_SET)
+    HR_JSON_PUT(object->out, "}");
+}
+
+static void put_row_array(const struct object *object, const struct hr_response_row *rows, uint32_t count)
+{
+    HR_JSON_PUT(object->out, "[");
+    for (uint32_t i = 0; i < count; i++) {
         if (i > 0) {
-            HR_JSON_PUT(out, ",");
+            HR_JSON_PUT(object->out, ",");
         }
-        put_row(out, &decision->rows[i]);
+        put_row(&(struct object){.out = object->out, .output = object->output, .separator = '{'}, &rows[i]);
     }
-    HR_JSON_PUT(out, "]}\n");
+    HR_JSON_PUT(object->out, "]");
+}
+
+#define put_rows(out, count) put_row_array(object, fields->rows, count)
+
+static void put_fields(struct object *object, const struct hr_response_decision *fields)
+{
+    HR_DECISION_BASE_LIST(PUT_FIELD)
+    HR_DECISION_OPTIONAL_LIST(PUT_IF_SET)
+}
+
+/* Writes the rest of the line. */
+static void put_decision(struct object *object, const struct hr_response_decision *fields)
+{
+    object->is_verdict = true;
+    put_fields(object, fields);
+    object->is_verdict = false;
+    put_fields(object, fields);
+    HR_JSON_PUT(object->out, "}\n");
+}
+
+static void put_replayed(struct hr_packer *out, char separator, const struct hr_decision *decision)
+{
+    struct hr_response_decision fields;
+    hr_decision_fields(decision, &(struct hr_decision_form){0}, 0, &fields);
+    for (uint32_t i = 0; i < decision->row_count; i++) {
+        hr_row_fields(&decision->rows[i], &fields.rows[i]);
+    }
+    put_decision(&(struct object){.out = out, .output = HR_IN_REPLAY, .separator = separator}, &fields);
+}
+
+void hr_answer_checked(const struct hr_response_decision *decision, struct hr_packer *out)
+{
+    put_decision(&(struct object){.out = out, .output = HR_IN_CHECK, .separator = '{'}, decision);
 }
 
 size_t hr_answer_decision(const struct hr_decision *decision, char *ret_line)
 {
     struct hr_packer out = {.at = ret_line, .room = HR_ANSWER_BYTES_MAX};
-    HR_JSON_PUT(&out, "{");
-    put_decision(&out, decision);
+    put_replayed(&out, '{', decision);
     return hr_packer_bytes(&out).bytes;
 }
 
@@ -92,8 +142,7 @@ size_t hr_answer_numbered(const struct hr_decision *decision, uint64_t line, cha
     struct hr_packer out = {.at = ret_line, .room = HR_ANSWER_BYTES_MAX};
     HR_JSON_PUT(&out, "{\"line\":");
     hr_json_whole(&out, line);
-    HR_JSON_PUT(&out, ",");
-    put_decision(&out, decision);
+    put_replayed(&out, ',', decision);
     return hr_packer_bytes(&out).bytes;
 }
 

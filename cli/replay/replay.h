@@ -19,6 +19,8 @@
 #include "limiter/policy/stage.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/text/problem.h"
+#include "rpc/api/response.h"
+#include "rpc/msgpack/pack_msgpack.h"
 
 /* --- replay.c ---
  * Replay: the engine of a node under a virtual clock, in one process, with counters of its own: for `headroom replay`
@@ -112,7 +114,7 @@ void hr_access_request_read(const struct hr_access_line *line, struct hr_access_
 /* --- answer.c ---
  * Answer: a decision as the one line of compact JSON that users and scripts read (docs/reference/rpc.md, without node
  * and region).
- * Thread: any. Memory: the caller's. Integers only; no name in an answer needs escaping. */
+ * Thread: any. Memory: the caller's. */
 
 /* Room for any answer and its end of line: HR_TOUCHED_MAX rows of at most 384 bytes, and the decision around them. */
 #define HR_ANSWER_BYTES_MAX ((size_t)HR_TOUCHED_MAX * 384 + 512)
@@ -125,6 +127,9 @@ size_t hr_answer_usage(const struct hr_decision *reading, char *ret_line);
 
 /* A decision that begins with the key "line": for input whose lines are answered in another order than they came. */
 size_t hr_answer_numbered(const struct hr_decision *decision, uint64_t line, char *ret_line);
+
+/* The line of `headroom check --json`. A node chose its texts, so it may need more than HR_ANSWER_BYTES_MAX. */
+void hr_answer_checked(const struct hr_response_decision *decision, struct hr_packer *out);
 
 const char *hr_action_name(enum hr_action action);
 const char *hr_mode_name(enum hr_mode mode);

@@ -1,5 +1,6 @@
 #include "rpc/api/reply.h"
 
+#include "rpc/api/decision_fields.h"
 #include "rpc/api/hex.h"
 #include "rpc/api/message.h"
 #include "rpc/api/remember.h"
@@ -46,59 +47,52 @@ _Static_assert(
         HR_ROW_BYTES_MAX,
     "a row may outgrow its room");
 
+_Static_assert(HR_ROW_KEY_COUNT <= 15 && HR_DECISION_KEY_COUNT + 1 <= 15,
+               "a map's head is one byte, also with `refunded`");
+
 /* As KEY, where there is room. */
 #define PUT_KEY(at, name) HR_PUT_LITERAL(hr_put_byte((at), 0xa0 | (sizeof(name) - 1)), name)
 
-static bool tells_more(const struct hr_row *row)
+/* A row's values, by type. */
+
+static char *put_mode(char *at, enum hr_mode mode)
 {
-    return row->window_ms != 0 && row->more_after_ms > 0;
+    return mode == HR_SHADOW ? PUT_KEY(at, "shadow") : PUT_KEY(at, "enforce");
 }
 
-/* The keys that most rows do not have. */
-static char *put_row_extras(char *at, const struct hr_row *row)
+static char *put_lease(char *at, struct hr_id128 lease)
 {
-    if (row->window_ms != 0) {
-        at = hr_put_whole(PUT_KEY(at, "window_ms"), row->window_ms);
-    }
-    if (hr_row_refills(row)) {
-        at = hr_put_bool(PUT_KEY(at, "refills"), true);
-    }
-    if (tells_more(row)) {
-        at = hr_put_signed(PUT_KEY(at, "more_after_ms"), row->more_after_ms);
-    }
-    if (row->limit->hidden) {
-        at = hr_put_bool(PUT_KEY(at, "hidden"), true);
-    }
-    if (row->is_shared) {
-        uint64_t in_region = row->remaining > row->elsewhere ? row->remaining - row->elsewhere : 0;
-        at = hr_put_whole(PUT_KEY(at, "region_remaining"), in_region);
-    }
-    if (row->wants_share) {
-        at = hr_put_bool(PUT_KEY(at, "share"), true);
-    }
-    if (row->has_lease) {
-        char digits[HR_LEASE_TEXT_BYTES];
-        hr_hex_write(row->lease, digits);
-        at = hr_put_text(PUT_KEY(at, "lease"), (struct hr_span){digits, sizeof(digits)});
-    }
-    return at;
+    char digits[HR_LEASE_TEXT_BYTES];
+    hr_hex_write(lease, digits);
+    return hr_put_text(at, (struct hr_span){digits, sizeof(digits)});
 }
+
+#define put_text hr_put_text
+#define put_flag hr_put_bool
+#define put_whole hr_put_whole
+#define put_in_region hr_put_whole
+#define put_wait hr_put_signed
+
+#define COUNT_IF_SET(key, member, type, ...) optional_count += HR_IS_SET_##type(&fields, member);
+#define PUT_FIELD(key, member, type, ...) at = put_##type(PUT_KEY(at, key), fields.member);
+#define PUT_IF_SET(key, member, type, ...)   \
+    if (HR_IS_SET_##type(&fields, member)) { \
+        PUT_FIELD(key, member, type, )       \
+    }
 
 /* Needs HR_ROW_BYTES_MAX of room. */
 static char *put_row(char *at, const struct hr_row *row)
 {
-    unsigned extras = (unsigned)row->has_lease + row->wants_share + row->is_shared + (row->window_ms != 0) +
-                      hr_row_refills(row) + tells_more(row) + row->limit->hidden;
-    at = hr_put_byte(at, 0x80 | (7 + extras));
-    at = hr_put_text(PUT_KEY(at, "name"), row->limit->name);
-    at = hr_put_bool(PUT_KEY(at, "allowed"), row->allowed);
-    at = PUT_KEY(at, "mode");
-    at = hr_row_mode(row) == HR_SHADOW ? PUT_KEY(at, "shadow") : PUT_KEY(at, "enforce");
-    at = hr_put_whole(PUT_KEY(at, "limit"), hr_row_capacity(row));
-    at = hr_put_whole(PUT_KEY(at, "remaining"), row->remaining);
-    at = hr_put_signed(PUT_KEY(at, "retry_after_ms"), row->retry_after_ms);
-    at = hr_put_signed(PUT_KEY(at, "reset_after_ms"), row->reset_after_ms);
-    return extras == 0 ? at : put_row_extras(at, row);
+    struct hr_response_row fields;
+    hr_row_fields(row, &fields);
+    unsigned optional_count = 0;
+    HR_ROW_OPTIONAL_LIST(COUNT_IF_SET)
+    at = hr_put_byte(at, 0x80 | (HR_ROW_BASE_COUNT + optional_count));
+    HR_ROW_BASE_LIST(PUT_FIELD)
+    if (optional_count > 0) {
+        HR_ROW_OPTIONAL_LIST(PUT_IF_SET)
+    }
+    return at;
 }
 
 /* In place, unless the packer is nearly full. */
@@ -159,52 +153,33 @@ static void pack_verdict(struct hr_packer *packer, const struct hr_decision *dec
     hr_pack_signed(packer, decision->delay_ms);
 }
 
-/* True if a report may give the cost back. */
-static bool is_refundable(const struct hr_decision *decision)
-{
-    bool is = false;
-    for (uint32_t i = 0; decision->allowed && i < decision->row_count; i++) {
-        is |= decision->rows[i].limit->refund_on != NULL;
+#define pack_text hr_pack_text
+#define pack_flag hr_pack_bool
+#define pack_whole hr_pack_whole
+#define pack_wait hr_pack_signed
+
+#define PACK_IF_SET(key, member, type, ...)  \
+    if (HR_IS_SET_##type(&fields, member)) { \
+        KEY(packer, key);                    \
+        pack_##type(packer, fields.member);  \
     }
-    return is;
-}
 
 void hr_pack_decision_as(struct hr_packer *packer, const struct hr_decision *decision,
                          const struct hr_decision_form *form, uint32_t remember_ms)
 {
-    bool has_reason = decision->reason != HR_REASON_NONE;
-    bool is_degraded = form->degraded || hr_decision_is_presumed(decision);
-    bool refundable = is_refundable(decision);
-    pack_head(packer, 7 + (uint32_t)refundable + (uint32_t)form->detail + (uint32_t)is_degraded + (uint32_t)has_reason +
-                          (uint32_t)decision->warning + (remember_ms > 0) + (decision->warning_percent > 0));
+    struct hr_response_decision fields;
+    hr_decision_fields(decision, form, remember_ms, &fields);
+    unsigned optional_count = 0;
+    HR_DECISION_OPTIONAL_LIST(COUNT_IF_SET)
+
+    pack_head(packer, HR_DECISION_REQUIRED_COUNT + (unsigned)form->detail + optional_count);
     pack_verdict(packer, decision);
     if (form->detail) {
         pack_rows(packer, decision);
     }
     hr_pack_raw(packer, form->origin->packed, form->origin->bytes);
-    if (has_reason) {
-        KEY(packer, "reason");
-        hr_pack_text(packer, hr_span_of(hr_reason_name(decision->reason)));
-    }
-    if (decision->warning) {
-        KEY(packer, "warning");
-        hr_pack_bool(packer, true);
-    }
-    if (decision->warning_percent > 0) {
-        KEY(packer, "warning_percent");
-        hr_pack_whole(packer, decision->warning_percent);
-    }
-    if (is_degraded) {
-        KEY(packer, "degraded");
-        hr_pack_bool(packer, true);
-    }
-    if (refundable) {
-        KEY(packer, "refundable");
-        hr_pack_bool(packer, true);
-    }
-    if (remember_ms > 0) {
-        KEY(packer, "remember_ms");
-        hr_pack_whole(packer, remember_ms);
+    if (optional_count > 0) {
+        HR_DECISION_OPTIONAL_LIST(PACK_IF_SET)
     }
 }
 

@@ -1,5 +1,6 @@
 #include "rpc/api/response.h"
 
+#include "rpc/api/decision_fields.h"
 #include "rpc/api/hex.h"
 #include "rpc/api/reply.h"
 #include "rpc/msgpack/pairs.h"
@@ -9,53 +10,35 @@
         (literal), sizeof(literal) - 1 \
     }
 
-/* value of the enum, key. All before ROW_LEASE, and all before LIMITS, must be there. Each enum has one value more, for
- * a key that is not known. */
-#define ROW_KEY_LIST(X)                  \
-    X(ROW_NAME, "name")                  \
-    X(ROW_ALLOWED, "allowed")            \
-    X(ROW_MODE, "mode")                  \
-    X(ROW_LIMIT, "limit")                \
-    X(ROW_REMAINING, "remaining")        \
-    X(ROW_RETRY_AFTER, "retry_after_ms") \
-    X(ROW_RESET_AFTER, "reset_after_ms") \
-    X(ROW_LEASE, "lease")                \
-    X(ROW_REGION, "region_remaining")    \
-    X(ROW_SHARE, "share")                \
-    X(ROW_REFILLS, "refills")            \
-    X(ROW_MORE, "more_after_ms")         \
-    X(ROW_HIDDEN, "hidden")              \
-    X(ROW_WINDOW, "window_ms")
+/* A bit for each key that must be there. */
+#define ROW_REQUIRED ((1U << HR_ROW_BASE_COUNT) - 1)
+#define REQUIRED (((1U << HR_DECISION_BASE_COUNT) - 1) & ~(1U << HR_DECISION_KEY_row_count))
 
-#define KEY_LIST(X)                  \
-    X(ALLOWED, "allowed")            \
-    X(ACTION, "action")              \
-    X(DECIDED_BY, "decided_by")      \
-    X(RETRY_AFTER, "retry_after_ms") \
-    X(DELAY, "delay_ms")             \
-    X(NODE, "node")                  \
-    X(REGION, "region")              \
-    X(LIMITS, "limits")              \
-    X(DEGRADED, "degraded")          \
-    X(REASON, "reason")              \
-    X(REMEMBER, "remember_ms")       \
-    X(REFUNDABLE, "refundable")      \
-    X(PERCENT, "warning_percent")    \
-    X(WARNING, "warning")
-
-#define X(value, key) value,
-enum { ROW_KEY_LIST(X) ROW_UNKNOWN };
-enum { KEY_LIST(X) UNKNOWN };
+#define X(key, ...) TEXT(key),
+static const struct hr_span row_keys[] = {HR_ROW_BASE_LIST(X) HR_ROW_OPTIONAL_LIST(X)};
+static const struct hr_span keys[] = {HR_DECISION_BASE_LIST(X) HR_DECISION_OPTIONAL_LIST(X)};
 #undef X
 
-#define ROW_REQUIRED ((1U << ROW_LEASE) - 1)
-#define REQUIRED ((1U << LIMITS) - 1)
-#define REQUIRED_COUNT LIMITS
+/* The values, by type. `fields` is the row or the decision that is being read. */
+#define READ_text(member) hr_unpack_text(in, &fields->member)
+#define READ_text_or_nil(member) read_text_or_nil(in, &fields->member)
+#define READ_flag(member) hr_unpack_bool(in, &fields->member)
+#define READ_whole(member) hr_unpack_whole(in, &fields->member)
+#define READ_wait(member) hr_unpack_signed(in, &fields->member)
+#define READ_mode(member) read_mode(in, &fields->member)
+#define READ_action(member) read_action(in, &fields->member)
+#define READ_in_region(member) read_in_region(in, fields)
+#define READ_lease(member) read_lease(in, fields)
+#define READ_rows(member) read_rows(in, fields)
 
-#define X(value, key) [value] = TEXT(key),
-static const struct hr_span row_keys[] = {ROW_KEY_LIST(X)};
-static const struct hr_span keys[] = {KEY_LIST(X)};
-#undef X
+/* The value of an optional field that is left out. */
+#define CLEAR_text(member) fields->member = HR_SPAN("")
+#define CLEAR_flag(member) fields->member = false
+#define CLEAR_whole(member) fields->member = 0
+#define CLEAR_wait(member) fields->member = 0
+#define CLEAR_in_region(member) fields->is_shared = false
+#define CLEAR_lease(member) fields->has_lease = false
+#define CLEAR(key, member, type, ...) CLEAR_##type(member);
 
 /* Where text is one of names, its index; else count. */
 static unsigned find_name(struct hr_span text, const struct hr_span *names, unsigned count)
@@ -113,59 +96,40 @@ static enum hr_err read_lease(struct hr_unpacker *in, struct hr_response_row *ro
     return row->has_lease ? HR_OK : HR_E_INVALID;
 }
 
-static enum hr_err read_row_value(struct hr_unpacker *in, unsigned key, struct hr_response_row *row)
+static enum hr_err read_in_region(struct hr_unpacker *in, struct hr_response_row *row)
+{
+    row->is_shared = true;
+    return hr_unpack_whole(in, &row->region_remaining);
+}
+
+static enum hr_err read_row_value(struct hr_unpacker *in, unsigned key, struct hr_response_row *fields)
 {
     struct hr_span unknown;
     switch (key) {
-    case ROW_NAME:
-        return hr_unpack_text(in, &row->name);
-    case ROW_ALLOWED:
-        return hr_unpack_bool(in, &row->allowed);
-    case ROW_MODE:
-        return read_mode(in, &row->mode);
-    case ROW_LIMIT:
-        return hr_unpack_whole(in, &row->limit);
-    case ROW_REMAINING:
-        return hr_unpack_whole(in, &row->remaining);
-    case ROW_RETRY_AFTER:
-        return hr_unpack_signed(in, &row->retry_after_ms);
-    case ROW_RESET_AFTER:
-        return hr_unpack_signed(in, &row->reset_after_ms);
-    case ROW_LEASE:
-        return read_lease(in, row);
-    case ROW_REGION:
-        row->is_shared = true;
-        return hr_unpack_whole(in, &row->region_remaining);
-    case ROW_WINDOW:
-        return hr_unpack_whole(in, &row->window_ms);
-    case ROW_REFILLS:
-        return hr_unpack_bool(in, &row->refills);
-    case ROW_MORE:
-        return hr_unpack_signed(in, &row->more_after_ms);
-    case ROW_HIDDEN:
-        return hr_unpack_bool(in, &row->hidden);
-    case ROW_SHARE:
-        return hr_unpack_bool(in, &row->wants_share);
+#define X(name, member, type, ...) \
+    case HR_ROW_KEY_##member:      \
+        return READ_##type(member);
+        HR_ROW_BASE_LIST(X)
+        HR_ROW_OPTIONAL_LIST(X)
+#undef X
     default:
         return hr_unpack_skip(in, &unknown);
     }
 }
 
-static enum hr_err read_row(struct hr_unpacker *in, struct hr_response_row *row)
+static enum hr_err read_row(struct hr_unpacker *in, struct hr_response_row *fields)
 {
     uint32_t count = 0;
     unsigned seen = 0;
     enum hr_err err = hr_unpack_map(in, &count);
-    row->has_lease = row->wants_share = row->is_shared = row->refills = row->hidden = false;
-    row->window_ms = 0;
-    row->more_after_ms = 0;
+    HR_ROW_OPTIONAL_LIST(CLEAR)
     for (uint32_t i = 0; err == HR_OK && i < count; i++) {
         struct hr_span text;
         err = hr_unpack_text(in, &text);
         if (err == HR_OK) {
-            unsigned key = find_name(text, row_keys, ROW_UNKNOWN);
+            unsigned key = find_name(text, row_keys, HR_ROW_KEY_COUNT);
             seen |= 1U << key;
-            err = read_row_value(in, key, row);
+            err = read_row_value(in, key, fields);
         }
     }
     return err == HR_OK && (seen & ROW_REQUIRED) != ROW_REQUIRED ? HR_E_INVALID : err;
@@ -185,44 +149,22 @@ static enum hr_err read_rows(struct hr_unpacker *in, struct hr_response_decision
     return err;
 }
 
-static enum hr_err read_decided_by(struct hr_unpacker *in, struct hr_span *ret_name)
+static enum hr_err read_text_or_nil(struct hr_unpacker *in, struct hr_span *ret_name)
 {
     *ret_name = HR_SPAN("");
     return hr_unpack_text(in, ret_name) == HR_OK ? HR_OK : hr_unpack_nil(in);
 }
 
-static enum hr_err read_value(struct hr_unpacker *in, unsigned key, struct hr_response_decision *decision)
+static enum hr_err read_value(struct hr_unpacker *in, unsigned key, struct hr_response_decision *fields)
 {
     struct hr_span unknown;
     switch (key) {
-    case ALLOWED:
-        return hr_unpack_bool(in, &decision->allowed);
-    case ACTION:
-        return read_action(in, &decision->action);
-    case DECIDED_BY:
-        return read_decided_by(in, &decision->decided_by);
-    case RETRY_AFTER:
-        return hr_unpack_signed(in, &decision->retry_after_ms);
-    case DELAY:
-        return hr_unpack_signed(in, &decision->delay_ms);
-    case NODE:
-        return hr_unpack_text(in, &decision->node);
-    case REGION:
-        return hr_unpack_text(in, &decision->region);
-    case LIMITS:
-        return read_rows(in, decision);
-    case DEGRADED:
-        return hr_unpack_bool(in, &decision->degraded);
-    case REASON:
-        return hr_unpack_text(in, &decision->reason);
-    case REMEMBER:
-        return hr_unpack_signed(in, &decision->remember_ms);
-    case REFUNDABLE:
-        return hr_unpack_bool(in, &decision->refundable);
-    case PERCENT:
-        return hr_unpack_whole(in, &decision->warning_percent);
-    case WARNING:
-        return hr_unpack_bool(in, &decision->warning);
+#define X(name, member, type, ...) \
+    case HR_DECISION_KEY_##member: \
+        return READ_##type(member);
+        HR_DECISION_BASE_LIST(X)
+        HR_DECISION_OPTIONAL_LIST(X)
+#undef X
     default:
         return hr_unpack_skip(in, &unknown);
     }
@@ -291,23 +233,27 @@ static bool read_usual(struct hr_unpacker *unpacker, struct hr_response_decision
     return is_read;
 }
 
+static void clear_optional(struct hr_response_decision *fields)
+{
+    fields->row_count = 0;
+    HR_DECISION_OPTIONAL_LIST(CLEAR)
+}
+
 enum hr_err hr_unpack_decision(struct hr_unpacker *unpacker, struct hr_response_decision *ret_decision)
 {
     uint32_t count = 0;
     enum hr_err err = hr_unpack_map(unpacker, &count);
-    ret_decision->row_count = 0;
-    ret_decision->remember_ms = 0;
-    ret_decision->warning_percent = 0;
-    ret_decision->degraded = ret_decision->warning = false;
-    ret_decision->reason = HR_SPAN("");
-    ret_decision->refundable = false;
-    bool is_usual = err == HR_OK && count >= REQUIRED_COUNT && read_usual(unpacker, ret_decision);
-    unsigned seen = is_usual ? REQUIRED : 0;
-    for (uint32_t i = is_usual ? REQUIRED_COUNT : 0; err == HR_OK && i < count; i++) {
+    clear_optional(ret_decision);
+    unsigned seen = 0;
+    if (err == HR_OK && count >= HR_DECISION_REQUIRED_COUNT && read_usual(unpacker, ret_decision)) {
+        seen = REQUIRED;
+        count -= HR_DECISION_REQUIRED_COUNT;
+    }
+    for (uint32_t i = 0; err == HR_OK && i < count; i++) {
         struct hr_span text;
         err = hr_unpack_text(unpacker, &text);
         if (err == HR_OK) {
-            unsigned key = find_name(text, keys, UNKNOWN);
+            unsigned key = find_name(text, keys, HR_DECISION_KEY_COUNT);
             seen |= 1U << key;
             err = read_value(unpacker, key, ret_decision);
         }

@@ -69,7 +69,7 @@ static void assert_prints(const struct hr_response_decision *decision, const str
     if (look != NULL) {
         hr_decision_print(out, decision, look);
     } else {
-        hr_decision_print_json(out, decision);
+        assert_true(hr_decision_print_json(out, decision));
     }
     assert_int_equal(fclose(out), 0);
     assert_string_equal(text, wanted);
