@@ -2,7 +2,7 @@
 
 #include "node/admin/status/status.h"
 
-/* A start that goes well takes less than the first. */
+/* Warn after 4 s, since a healthy start is quicker; then every 10 s. */
 #define LOG_FIRST_NS (4 * HR_NS_PER_S)
 #define LOG_AGAIN_NS (10 * HR_NS_PER_S)
 

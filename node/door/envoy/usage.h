@@ -1,5 +1,5 @@
-/* Usage: what requests have met since the config folder was loaded, beyond each limit's own hits: domains that are
- * unknown, and the series of envoyproxy/ratelimit's metrics.
+/* Usage: counts unknown domains, and hits per descriptor for envoyproxy/ratelimit's metrics, since the config folder
+ * was last loaded.
  *
  * Thread: any, without locks. Memory: heap, with at most HR_ENVOY_SERIES_MAX series. */
 #ifndef HR_NODE_DOOR_ENVOY_USAGE_H
