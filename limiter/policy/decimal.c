@@ -61,8 +61,12 @@ int hr_decimal_compare(struct hr_span a, struct hr_span b)
         return left.sign - right.sign;
     }
     int order = compare_sizes(left.whole.bytes, right.whole.bytes);
-    order = order != 0 ? order : compare_digits(left.whole, right.whole);
-    order = order != 0 ? order : compare_digits(left.fraction, right.fraction);
+    if (order == 0) {
+        order = compare_digits(left.whole, right.whole);
+    }
+    if (order == 0) {
+        order = compare_digits(left.fraction, right.fraction);
+    }
     return left.sign * order;
 }
 

@@ -105,7 +105,9 @@ const void *hr_staged_first(const struct hr_staged *staged, const struct hr_when
             continue;
         }
         if (staged->get != NULL && !method_holds(staged, *when, true)) {
-            as_get = as_get != NULL ? as_get : when;
+            if (as_get == NULL) {
+                as_get = when;
+            }
         } else {
             return as_get != NULL && method_holds(staged, *when, false) ? as_get : when;
         }
@@ -148,12 +150,16 @@ static void add_normalized(struct hr_staged *staged, const struct hr_declared_at
                            char *buffer)
 {
     struct hr_cidr address;
-    value = declared->trim || declared->is_ip ? hr_trim(value) : value;
+    if (declared->trim || declared->is_ip) {
+        value = hr_trim(value);
+    }
     if (declared->is_ip && hr_ip_parse_endpoint(value, &address)) {
         add_address(staged, declared, &address, buffer);
         return;
     }
-    value = declared->fold_case ? hr_fold_case(value, buffer) : value;
+    if (declared->fold_case) {
+        value = hr_fold_case(value, buffer);
+    }
     add(staged, (struct hr_attribute){declared->name, value}, value);
 }
 
@@ -237,9 +243,12 @@ HR_APART static const struct hr_span *add_second(struct hr_staged *staged, const
 {
     const struct hr_declared_attribute *declared = policy == NULL ? NULL : hr_policy_attribute(policy, name);
     hr_assert(staged->second_count < 2); /* names are unique */
-    value = declared != NULL && declared->trim ? hr_trim(value) : value;
-    value = declared != NULL && declared->fold_case ? hr_fold_case(value, staged->second_texts[staged->second_count])
-                                                    : value;
+    if (declared != NULL && declared->trim) {
+        value = hr_trim(value);
+    }
+    if (declared != NULL && declared->fold_case) {
+        value = hr_fold_case(value, staged->second_texts[staged->second_count]);
+    }
     staged->seconds[staged->second_count] = (struct hr_attribute){name, value};
     return &staged->seconds[staged->second_count++].value;
 }

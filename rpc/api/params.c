@@ -854,7 +854,9 @@ void hr_params_encode(const struct hr_params *params, struct hr_packer *packer)
 
 /* Copies a check's flags and numbers between hr_params and hr_alike, and resets its other fields. */
 #define COPY_FIELD(name, key, field, type, bounds, preset, ...) \
-    to->field = !IS_OF_CHECK(name) ? to->field : IS_NUMBER(field) ? from->field : (preset);
+    if (IS_OF_CHECK(name)) {                                    \
+        to->field = IS_NUMBER(field) ? from->field : (preset);  \
+    }
 
 static void learn(struct hr_alike *to, struct hr_span map, const struct hr_params *from)
 {

@@ -180,7 +180,9 @@ void hr_notes_add_patterns(struct hr_notes *notes, const struct hr_limits_file *
         } else if ((pattern->kind == HR_MATCH_EXACT || pattern->kind == HR_MATCH_GLOB) && text.bytes > 0 &&
                    doubt == NULL) {
             doubt = doubt_of(name, text, declared != NULL && declared->fold_case);
-            doubt = doubt == NULL && pattern->is_unquoted ? doubt_of_unquoted(text) : doubt;
+            if (doubt == NULL && pattern->is_unquoted) {
+                doubt = doubt_of_unquoted(text);
+            }
         }
     }
     if (doubt != NULL) {
