@@ -25,6 +25,7 @@ import org.springframework.boot.web.embedded.tomcat.TomcatServletWebServerFactor
 import org.springframework.context.annotation.Bean;
 import org.springframework.core.env.Environment;
 import org.springframework.stereotype.Controller;
+import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.RequestMapping;
 
 /** Spring Boot, configured by properties. A first instance that names limits is the one before authentication. */
@@ -87,7 +88,7 @@ final class SpringServer {
     Filter authentication() {
         return (servletRequest, response, chain) -> {
             HttpServletRequest request = (HttpServletRequest) servletRequest;
-            if (request.getRequestURI().equals("/declared")) {
+            if (request.getMethod().equals("GET") && request.getRequestURI().equals("/declared")) {
                 if ("401".equals(request.getHeader("X-Test"))) {
                     ((HttpServletResponse) response).sendError(401);
                     return;
@@ -128,7 +129,7 @@ final class SpringServer {
 
     @Controller
     abstract static class Declared {
-        @RequestMapping("/declared")
+        @GetMapping("/declared")
         void serve(HttpServletRequest request, HttpServletResponse response) throws IOException, ServletException {
             Application.serve(request, response);
         }
