@@ -138,6 +138,11 @@ struct hr_tally hr_limiter_tally(const struct hr_limiter *limiter, uint32_t limi
     return hr_limiter_version(limiter, limit)->tally;
 }
 
+uint32_t hr_limiter_last_applied(const struct hr_limiter *limiter, uint32_t limit)
+{
+    return hr_limiter_version(limiter, limit)->last_applied;
+}
+
 struct hr_limiter_usage hr_limiter_usage(const struct hr_limiter *limiter)
 {
     return (struct hr_limiter_usage){

@@ -158,6 +158,10 @@ void hr_limiter_count_denied(struct hr_limiter *limiter, const struct hr_decisio
 /* The decisions of a limit in force since it was first loaded. */
 struct hr_tally hr_limiter_tally(const struct hr_limiter *limiter, uint32_t limit);
 
+/* The last generation in which a request met the key and conditions of a limit in force, whoever owns its counter.
+ * Resets and readings do not count. 0: none. */
+uint32_t hr_limiter_last_applied(const struct hr_limiter *limiter, uint32_t limit);
+
 /* For status and tests. */
 struct hr_limiter_usage {
     uint32_t counters, counters_max;

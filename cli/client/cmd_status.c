@@ -1,3 +1,4 @@
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "cli/client/client.h"
@@ -51,11 +52,65 @@ static enum hr_err print_health(struct hr_span result)
     return err;
 }
 
+/* Prints nothing for an empty array. */
+static enum hr_err print_names(const char *before, struct hr_span array)
+{
+    struct hr_items names;
+    enum hr_err err = hr_items_begin(array, &names);
+    for (struct hr_span value, name; err == HR_OK && hr_items_next(&names, &value); before = ", ") {
+        err = hr_unpack_text(&(struct hr_unpacker){value}, &name);
+        if (err == HR_OK) {
+            (void)fputs(before, stdout);
+            hr_text_print(stdout, name);
+        }
+    }
+    return err;
+}
+
+static enum hr_err print_unused_limit(struct hr_span limit)
+{
+    uint64_t requests;
+    enum hr_err err = hr_unpack_whole(&(struct hr_unpacker){hr_pairs_find(limit, HR_SPAN("requests"))}, &requests);
+    if (err == HR_OK) {
+        err = print_text("note: limit ", limit, "name", "");
+    }
+    if (err == HR_OK) {
+        (void)printf(" has applied to none of %" PRIu64 " requests in this region", requests);
+        err = print_names("; its key is ", hr_pairs_find(limit, HR_SPAN("key")));
+    }
+    if (err == HR_OK) {
+        err = print_names("; it has conditions on ", hr_pairs_find(limit, HR_SPAN("when")));
+    }
+    (void)fputc('\n', stdout);
+    return err;
+}
+
+/* Older nodes name none. */
+static enum hr_err print_unused_limits(struct hr_span result)
+{
+    struct hr_items limits;
+    if (hr_items_begin(hr_pairs_find(result, HR_SPAN("unused_limits")), &limits) != HR_OK || limits.left == 0) {
+        return HR_OK;
+    }
+    enum hr_err err = HR_OK;
+    (void)fputc('\n', stdout);
+    for (struct hr_span limit; err == HR_OK && hr_items_next(&limits, &limit);) {
+        err = print_unused_limit(limit);
+    }
+    (void)fputs("A limit applies only to requests that have every attribute of its key, and meet its conditions.\n",
+                stdout);
+    return err;
+}
+
 static enum hr_err print(const struct hr_ask *ask, struct hr_span result)
 {
     if (!ask->json) {
+        static const char *const printed[] = {"problems", "unused_limits", NULL};
         enum hr_err err = print_health(result);
-        return err == HR_OK ? hr_value_print_except(stdout, result, "problems") : err;
+        if (err == HR_OK) {
+            err = hr_value_print_except(stdout, result, printed);
+        }
+        return err == HR_OK ? print_unused_limits(result) : err;
     }
     enum hr_err err = hr_value_print_json(stdout, result);
     (void)fputc('\n', stdout);

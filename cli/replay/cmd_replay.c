@@ -49,6 +49,7 @@ struct run {
     struct hr_sink *sink;
     struct hr_summary *summary; /* these two NULL: print the answers */
     struct hr_diff *diff;
+    struct hr_seen_requests seen;
     uint64_t refused_count; /* lines of an access log that a gateway would answer with 400 */
     struct hr_problem first_refusal;
     struct hr_problem problem;
@@ -239,6 +240,9 @@ static bool answer(struct run *run, const struct hr_op *op)
         hr_input_where(run->input, op->request.serial, &run->problem);
         return false;
     }
+    if (op->kind == HR_OP_CHECK) {
+        hr_seen_requests_add(&run->seen, &op->request);
+    }
     if (run->summary != NULL && outcome.decision != NULL) {
         hr_summary_count(run->summary, outcome.decision, op->request.peek);
     } else if (run->summary != NULL) {
@@ -272,7 +276,6 @@ static void print_notes(const struct run *run)
 {
     struct hr_notes notes = {.count = 0};
     hr_notes_add_access_log(&notes, run->engine.limits);
-    (void)fflush(stdout);
     for (uint32_t i = 0; i < notes.count; i++) {
         (void)fprintf(stderr, "headroom: note: %s\n", notes.texts[i]);
     }
@@ -288,6 +291,7 @@ static void print_totals(const struct run *run)
         (void)fputs(run->summary != NULL ? "\n" : "", stdout);
         (run->options.json ? hr_diff_print_json : hr_diff_print)(run->diff, stdout);
     }
+    (void)fflush(stdout);
     uint32_t count = hr_input_warnings(run->input, warnings);
     for (uint32_t i = 0; i < count; i++) {
         (void)hr_cmd_fail(&warnings[i]); /* prints it; the exit status stays */
@@ -301,6 +305,7 @@ static void print_totals(const struct run *run)
     if (run->options.format.is_access_log) {
         print_notes(run);
     }
+    hr_unused_notes_print(&run->seen, hr_replay_limiter(run->engine.replay), stderr);
 }
 
 /* Whatever stopped it, the answers to all earlier lines go out first. */

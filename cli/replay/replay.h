@@ -255,4 +255,22 @@ void hr_summary_count_op(struct hr_summary *summary, enum hr_op_kind kind); /* a
 void hr_summary_print(const struct hr_summary *summary, FILE *out);
 void hr_summary_print_json(const struct hr_summary *summary, FILE *out);
 
+/* --- unused_notes.c ---
+ * Unused notes: names the limits that have applied to none of a replay's requests, and the attributes that they missed.
+ * Thread: one. Memory: the struct, zero-filled at first. */
+
+#define HR_SEEN_NAMES_MAX 256U
+
+struct hr_seen_requests {
+    uint64_t check_count;
+    uint32_t name_count; /* of distinct attribute names; at HR_SEEN_NAMES_MAX, there may have been more */
+    struct hr_span names[HR_SEEN_NAMES_MAX];
+    char texts[HR_SEEN_NAMES_MAX][HR_ATTRIBUTE_NAME_BYTES_MAX];
+};
+
+void hr_seen_requests_add(struct hr_seen_requests *seen, const struct hr_request *check);
+
+/* A line for each, but none before HR_UNUSED_REQUESTS_MIN checks. The limiter is that of the replay. */
+void hr_unused_notes_print(const struct hr_seen_requests *seen, const struct hr_limiter *limiter, FILE *out);
+
 #endif

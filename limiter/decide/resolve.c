@@ -115,10 +115,13 @@ HR_APART static enum hr_err match_uncached(struct hr_limiter *limiter, const str
     struct hr_resolver *resolver = limiter->resolver;
     enum hr_err err = match_limits(limiter, request);
     bool is_plain = err == HR_OK && resolver->rule == NULL;
-    for (uint32_t i = 0; is_plain && i < resolver->match.count; i++) {
+    for (uint32_t i = 0; i < resolver->match.count; i++) {
         uint32_t limit = resolver->match.limits[i];
-        is_plain = !hr_limiter_version(limiter, limit)->has_terms &&
-                   !has_own_key(&resolver->match, &limiter->set->limits[limit]);
+        struct hr_version *version = hr_limiter_version(limiter, limit);
+        if (request->purpose < HR_FOR_RESET) { /* a load empties the cache, so a cached match has passed here */
+            version->last_applied = limiter->versions.generation;
+        }
+        is_plain = is_plain && !version->has_terms && !has_own_key(&resolver->match, &limiter->set->limits[limit]);
     }
     resolver->is_plain_by_file = is_plain;
     resolver->is_match_plain = is_plain && limiter->live.overrides == NULL;

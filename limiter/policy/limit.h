@@ -195,6 +195,9 @@ static inline bool hr_limit_is_strict(const struct hr_limit *limit)
     return limit->scope == HR_SCOPE_GLOBAL && limit->cap == HR_CAP_STRICT;
 }
 
+/* A limit that has applied to none of so many requests is noted as unused. */
+#define HR_UNUSED_REQUESTS_MIN 100
+
 /* Decision counts of one limit: requests that were charged to it, and requests that it denied (or would have, in shadow
  * mode). Peeks, and requests that only another limit denied, are not counted. */
 struct hr_tally {

@@ -276,6 +276,7 @@ static uint16_t assign_version(struct hr_versions *versions, const struct hr_ver
     }
     if (*slot != 0) {
         versions->versions[fresh].tally = old->tally;
+        versions->versions[fresh].last_applied = old->last_applied;
         versions->versions[fresh].account = old->account;
         versions->versions[fresh].unkept_s = old->unkept_s;
         versions->versions[fresh].queued_until = old->queued_until;

@@ -44,6 +44,7 @@ struct hr_version {
     uint32_t strict_number; /* global limit: the cap.number that it has, or would have if it were strict */
     uint32_t retired_pass;  /* the sweep pass at retirement */
     uint32_t generation;    /* the last load that included it; for an inline rule, the last pass that used it */
+    uint32_t last_applied;  /* the last load under which the limit applied to a request; 0: none */
     uint32_t limit;         /* current version: the limit's index in the set */
     uint16_t successor;     /* retired version: its replacement; 0: the limit was removed */
     uint16_t next;          /* inline rule: next in its hash chain or in the free list */

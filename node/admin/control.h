@@ -64,6 +64,7 @@ struct hr_control {
     struct hr_problem reload_fault; /* of the last one, if it failed */
     struct hr_refused *refused;
     struct hr_dashboard *dashboard;
+    struct hr_unused_watch *unused;
     struct hr_audit *audit; /* NULL, as is the next: there is no decision log */
     struct hr_writer *audit_writer;
     struct hr_live_watch live;

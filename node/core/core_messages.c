@@ -60,6 +60,12 @@ static void receive_global(struct hr_core *core, const struct hr_opened *message
     }
 }
 
+static void receive_holds(struct hr_core *core, const struct hr_opened *message, struct hr_now now)
+{
+    hr_holds_receive(core->holds, message->from, message->kind, message->body, now);
+    hr_shard_note_change(core->shard, now.steady);
+}
+
 static void pass_to_driver(struct hr_core *core, const struct hr_opened *message, struct hr_now now)
 {
     if (core->handlers[message->kind].handle != NULL) {
@@ -111,8 +117,7 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
     case HR_PEER_MESSAGE_STANDBY_HOLD:
     case HR_PEER_MESSAGE_STANDBY_HELD:
     case HR_PEER_MESSAGE_LATE_CHARGES:
-        hr_holds_receive(core->holds, from, message->kind, body, now);
-        hr_shard_note_change(core->shard, now.steady);
+        receive_holds(core, message, now);
         break;
     case HR_PEER_MESSAGE_HOT:
         receive_hot(core, from, body, now);
@@ -152,6 +157,7 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
         hr_backup_receive(core, from, body, now);
         break;
     case HR_PEER_MESSAGE_ACTIVITY:
+    case HR_PEER_MESSAGE_UNUSED:
     case HR_PEER_MESSAGE_SEARCH:
         pass_to_driver(core, message, now);
         break;

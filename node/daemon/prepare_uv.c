@@ -210,12 +210,13 @@ static bool load_doors(struct hr_daemon *daemon, struct hr_problem *problem)
     return hr_doors_load(&daemon->control.doors, problem) && hr_envoy_caps_start(&daemon->control, problem);
 }
 
-static bool make_dashboard(struct hr_daemon *daemon, struct hr_problem *problem)
+static bool make_monitors(struct hr_daemon *daemon, struct hr_problem *problem)
 {
     daemon->control.dashboard = hr_dashboard_new(&daemon->control, &daemon->data.secret);
+    daemon->control.unused = hr_unused_watch_new(&daemon->control);
     hr_problem_what(problem, "not enough memory");
     hr_problem_where(problem, "start");
-    return daemon->control.dashboard != NULL;
+    return daemon->control.dashboard != NULL && daemon->control.unused != NULL;
 }
 
 static bool fill_cores(struct hr_daemon *daemon, struct hr_restore *restore, struct hr_problem *problem)
@@ -281,7 +282,7 @@ bool hr_daemon_prepare(struct hr_daemon *daemon, struct hr_problem *ret_problem)
     if (copy == HR_ACCEPTED_DIFFERS) {
         hr_limits_retry_refused(&daemon->control, hr_clock_now(&daemon->clock));
     }
-    return make_dashboard(daemon, ret_problem) && hr_audit_open(&daemon->control, &daemon->data, ret_problem);
+    return make_monitors(daemon, ret_problem) && hr_audit_open(&daemon->control, &daemon->data, ret_problem);
 }
 
 void hr_daemon_unprepare(struct hr_daemon *daemon)
@@ -291,6 +292,7 @@ void hr_daemon_unprepare(struct hr_daemon *daemon)
     }
     hr_worker_pool_free(daemon->control.pool);
     hr_dashboard_free(daemon->control.dashboard);
+    hr_unused_watch_free(daemon->control.unused);
     hr_catalog_free(daemon->control.catalog);
     hr_refused_free(daemon->control.refused);
     hr_doors_free(&daemon->control.doors);

@@ -209,7 +209,7 @@ static bool fit_table(struct table *table, struct hr_span array)
     return count > 0;
 }
 
-static enum hr_err print_list(FILE *out, struct hr_span map, int indent, const char *skipped);
+static enum hr_err print_list(FILE *out, struct hr_span map, int indent, const char *const *skipped);
 
 /* As a table where its items are alike, else item by item. */
 static enum hr_err print_array(FILE *out, struct hr_span array, int indent)
@@ -258,27 +258,37 @@ static enum hr_err print_pair(FILE *out, const struct hr_pair *pair, int indent,
                                     : print_array(out, pair->value, indent + 2);
 }
 
+static bool is_among(struct hr_span key, const char *const *keys)
+{
+    for (; keys != NULL && *keys != NULL; keys++) {
+        if (hr_span_equal(key, hr_span_of(*keys))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Goes no deeper than HR_NESTING_MAX: see hr_value_print_except. */
 /* NOLINTNEXTLINE(misc-no-recursion) */
-static enum hr_err print_list(FILE *out, struct hr_span map, int indent, const char *skipped)
+static enum hr_err print_list(FILE *out, struct hr_span map, int indent, const char *const *skipped)
 {
     struct hr_pairs pairs;
     struct hr_pair pair;
     int width = key_width(map);
     enum hr_err err = hr_pairs_begin(&pairs, map);
     while (err == HR_OK && (err = hr_pairs_next(&pairs, &pair)) == HR_OK) {
-        if (skipped == NULL || !hr_span_equal(pair.key, hr_span_of(skipped))) {
+        if (!is_among(pair.key, skipped)) {
             err = print_pair(out, &pair, indent, width);
         }
     }
     return err == HR_E_NOT_FOUND ? HR_OK : err;
 }
 
-enum hr_err hr_value_print_except(FILE *out, struct hr_span map, const char *key)
+enum hr_err hr_value_print_except(FILE *out, struct hr_span map, const char *const *keys)
 {
     struct hr_unpacker in = {map};
     enum hr_err err = hr_unpack_skip(&in, &map); /* it is whole, and nested no deeper than may be */
-    return err == HR_OK ? print_list(out, map, 0, key) : err;
+    return err == HR_OK ? print_list(out, map, 0, keys) : err;
 }
 
 enum hr_err hr_value_print(FILE *out, struct hr_span map)

@@ -27,8 +27,8 @@ HR_MUST enum hr_err hr_value_print_item(FILE *out, struct hr_span map);
 /* (value_list.c) A map as an aligned list; maps within it as lists further in; arrays of alike maps as tables. */
 HR_MUST enum hr_err hr_value_print(FILE *out, struct hr_span map);
 
-/* The same without one key of the map. */
-HR_MUST enum hr_err hr_value_print_except(FILE *out, struct hr_span map, const char *key);
+/* The same without some keys of the map, of which the last is NULL. */
+HR_MUST enum hr_err hr_value_print_except(FILE *out, struct hr_span map, const char *const *keys);
 
 /* A text alone. */
 void hr_text_print(FILE *out, struct hr_span text);

@@ -118,6 +118,18 @@ class Case(doors.Case):
 
 
 class Dashboard(Case):
+    def test_a_limit_that_never_applies_is_noted(self):
+        node = self.nodes(size=3, limits=LIMITS.replace("per-user, key: [user]", "per-user, key: [USER]"))[0]
+        node.cluster.start()
+        self.send([node], 100, user="ann", route="/search")
+        tab = self.open(node)
+        text = tab.wait_for("#unused", "per-user has applied to none of 100 requests. Its key is USER.")
+        self.assertIn("Its key is user. It has conditions on route.", text)
+        self.assertNotIn("trial", text)
+        tab.wait_for("#health", "Healthy")
+        self.assert_fits(tab)
+        self.assert_well_behaved(tab)
+
     def test_one_node_shows_its_whole_region(self):
         nodes = self.nodes(size=3, limits=LIMITS, more="safe_attributes: [route]")
         nodes[0].cluster.start()

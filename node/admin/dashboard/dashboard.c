@@ -6,6 +6,7 @@
 #include "gossip/message/protocol_level.h"
 #include "node/admin/admin.h"
 #include "node/admin/dashboard/exchange.h"
+#include "node/admin/status/status.h"
 #include "node/text/value_text.h"
 
 /* Of the samples in one response. Writing JSON holds a worker up, so a long history comes in parts. */
@@ -212,6 +213,7 @@ static void pack_response(const struct hr_dashboard *dashboard, uint64_t cursor,
     hr_map_add_number(&map, "pending", dashboard->history.next - next);
     hr_map_add_number(&map, "limit_count", hr_catalog_set(control->catalog)->limit_count);
     hr_overview_pack_limits(hr_catalog_set(control->catalog), hr_map_add(&map, "limits"));
+    hr_unused_watch_pack(control->unused, HR_OVERVIEW_LIMITS_MAX, hr_map_add(&map, "unused_limits"));
     hr_overview_pack_lists(hr_catalog_set(control->catalog)->policy, hr_map_add(&map, "lists"));
     hr_overview_pack_regions(control, now.steady, hr_map_add(&map, "regions"));
     hr_pack_array(hr_map_add(&map, "members"), members->count);

@@ -206,6 +206,10 @@ struct hr_limits_compare {
     bool is_outdated, differs; /* as last logged */
 };
 
+/* Of the set's policy, and of one limit's definition. They are equal on nodes of one release. */
+uint64_t hr_limits_digest_policy(const struct hr_limit_set *set);
+uint64_t hr_limits_digest_limit(const struct hr_limit_set *set, uint32_t index);
+
 /* To be called in each turn of the first worker. */
 void hr_limits_compare_turn(struct hr_limits_compare *compare, const struct hr_control *control, hr_ns now);
 

@@ -20,14 +20,24 @@ static uint64_t digest_of_strict_cap(struct hr_limit limit)
     return digest_of_part(&(struct hr_limit_set){.limits = &limit, .limit_count = 1});
 }
 
+uint64_t hr_limits_digest_policy(const struct hr_limit_set *set)
+{
+    return digest_of_part(&(struct hr_limit_set){.policy = set->policy});
+}
+
+uint64_t hr_limits_digest_limit(const struct hr_limit_set *set, uint32_t index)
+{
+    const struct hr_limit_set part = {
+        .limits = &set->limits[index], .limit_count = 1, .packed = set->packed != NULL ? &set->packed[index] : NULL};
+    return hr_limit_is_strict(part.limits) ? digest_of_strict_cap(*part.limits) : digest_of_part(&part);
+}
+
 /* The order of the limits does not count, because puts may reach the nodes in any order. */
 static uint64_t digest_of(const struct hr_limit_set *set)
 {
-    uint64_t sum = digest_of_part(&(struct hr_limit_set){.policy = set->policy});
+    uint64_t sum = hr_limits_digest_policy(set);
     for (uint32_t i = 0; i < set->limit_count; i++) {
-        const struct hr_limit_set part = {
-            .limits = &set->limits[i], .limit_count = 1, .packed = set->packed != NULL ? &set->packed[i] : NULL};
-        sum += hr_limit_is_strict(part.limits) ? digest_of_strict_cap(*part.limits) : digest_of_part(&part);
+        sum += hr_limits_digest_limit(set, i);
     }
     return sum;
 }

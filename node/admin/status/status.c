@@ -130,6 +130,7 @@ void hr_status_pack(struct hr_control *control, uint64_t msgid, struct hr_now no
     hr_pack_lists_status(control->cores[0], hr_catalog_set(control->catalog)->policy, now.wall,
                          hr_map_add(&map, "lists"));
     pack_by_limit(control, hr_map_add(&map, "by_limit"));
+    hr_unused_watch_pack(control->unused, HR_LIMITS_MAX, hr_map_add(&map, "unused_limits"));
     hr_pack_problems(control, now, hr_map_add(&map, "problems"));
 }
 

@@ -164,4 +164,17 @@ hr_ns hr_total_oldest_change(const struct hr_control *control, hr_ns now);
 void hr_add_connections(struct hr_connections_stats *sum, const struct hr_connections_stats *one);
 void hr_total_connections(const struct hr_control *control, struct hr_connections_stats *ret_sum);
 
+/* --- unused_watch.c ---
+ * Unused watch: feeds unused.h from the workers, and shows its result. Memory: heap. */
+
+/* When the cores are made, and before the workers run. NULL: no memory. Free accepts NULL. */
+struct hr_unused_watch *hr_unused_watch_new(const struct hr_control *control);
+void hr_unused_watch_free(struct hr_unused_watch *watch);
+
+/* In each turn of the first worker. It pauses the others itself. */
+void hr_unused_watch_turn(struct hr_unused_watch *watch, hr_ns now);
+
+/* An array of up to count_max {name, key, when, requests}, in the order of the limits. It has no attribute's value. */
+void hr_unused_watch_pack(struct hr_unused_watch *watch, uint32_t count_max, struct hr_packer *out);
+
 #endif

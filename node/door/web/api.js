@@ -72,6 +72,11 @@
  */
 
 /**
+ * A limit that has applied to none of the region's `requests`. `when` has the attributes of its conditions.
+ * @typedef {{name: string, key: string[], when: string[], requests: number}} UnusedLimit
+ */
+
+/**
  * @typedef {object} Activity
  * @property {string} node the one that answers
  * @property {string} region
@@ -81,6 +86,7 @@
  * @property {number} pending samples that did not fit this response
  * @property {number} limit_count may exceed the length of `limits`
  * @property {Limit[]} limits
+ * @property {UnusedLimit[]} unused_limits
  * @property {string[]} lists
  * @property {{name: string, removed: boolean}[]} regions
  * @property {Member[]} members of all regions

@@ -5,10 +5,11 @@ import {element, fill, inputById, meter, prose, table} from "./dom.js";
 import {compact, describeLimit, describeMode, percent, whole} from "./format.js";
 import {hiddenHint, hiddenNames, keyLabel, renderKeyLists} from "./keys.js";
 
-/** @import {Activity, Limit} from "./api.js" */
+/** @import {Activity, Limit, UnusedLimit} from "./api.js" */
 /** @import {Series, Timeline, Traffic} from "./timeline.js" */
 
 const LIMIT_CARDS_MAX = 12;
+const UNUSED_NOTES_MAX = 12;
 const THROTTLE = "rates given by Envoy, Redis or the caller";
 
 /** How the node writes a value that is not listed as safe. */
@@ -57,6 +58,27 @@ function limitCard(timeline, name, limit) {
     );
 }
 
+/** @param {UnusedLimit} limit */
+function unusedNote({name, key, when, requests}) {
+    const list = (/** @type {string[]} */ names) => names.map((one) => `\`${one}\``).join(", ");
+    return prose("", [
+        `\`${name}\` has applied to none of ${whole(requests)} requests.`,
+        ...key.length > 0 ? [`Its key is ${list(key)}.`] : [],
+        ...when.length > 0 ? [`It has conditions on ${list(when)}.`] : [],
+    ].join(" "));
+}
+
+/**
+ * These limits have no traffic, so they may have no card.
+ * @param {UnusedLimit[]} limits
+ */
+function renderUnused(limits) {
+    const notes = limits.slice(0, UNUSED_NOTES_MAX).map(unusedNote);
+    const more = limits.length > notes.length ? " `headroom status` names more such limits." : "";
+    const hint = "A limit applies only to requests that have every attribute of its key, and meet its conditions.";
+    fill("unused", ...notes.length > 0 ? [element("div", "notice", ...notes, prose("hint", hint + more))] : []);
+}
+
 /**
  * Cards are in the order of their names, so that they stay in place. If there are too many, denials count first.
  * @param {Activity} activity
@@ -81,6 +103,7 @@ function renderLimits(activity, timeline) {
             : "No limit has such a name."));
     }
     fill("limits", ...cards);
+    renderUnused(activity.unused_limits.filter(({name}) => name.toLowerCase().includes(filter)));
 }
 
 /**

@@ -80,6 +80,10 @@ class Cluster(Case):
         idle = self.status("eu-1")
         self.assertTrue(idle["caps"]["regions"][0]["up"])
         self.assertNotIn("problems", self.at("eu-1", "status"))
+        for _ in range(100):
+            self.at("eu-1", "check", "other=1")
+        self.until(lambda: self.status("eu-1"), lambda status: status["unused_limits"])
+        seen |= paths(self.status("eu-1"))
 
         self.write("put.yaml", "limits: [{name: zoned, algorithm: quota, quota: 1/day, time_zone: Asia/Tokyo}]")
         self.prints("limits", "put", "put.yaml", "--profile", "eu-2/client")

@@ -48,6 +48,15 @@ class LevelFive(case.Case):
         with self.assertRaisesRegex(rpc.Refused, "tenant must be an integer"):
             self.new[0].ask("check", attributes={"path": "/t/4_2"})
 
+    def test_no_limit_is_called_unused_while_the_old_node_cannot_say(self):
+        node = self.new[0]
+        self.old.ask("check", attributes={"user": "ann"})
+        for _ in range(200):
+            node.ask("check", attributes={"ip": "192.0.2.1"})
+        self.assertEqual(node.ask("status")["unused_limits"], [])
+        self.old.stop()
+        cluster.until("the others agree", lambda: "per-tenant" in str(node.ask("status")["unused_limits"]))
+
 
 if __name__ == "__main__":
     case.main()
