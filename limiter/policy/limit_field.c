@@ -36,24 +36,17 @@ uint64_t hr_limit_fields_of(const struct hr_limit *limit)
 /* `throttle` calls this for each request. The compiler drops the terms of the fast fields. */
 const char *hr_limit_field_not_fast(const struct hr_limit *limit)
 {
-#define X(value, key, is_set, ...)                     \
-    if (!hr_limit_fields[value].is_fast && (is_set)) { \
-        return key;                                    \
-    }
-    HR_LIMIT_FIELD_LIST(X)
+#define X(value, key, is_set, ...) (!hr_limit_fields[value].is_fast && (is_set)) ? (key):
+    return HR_LIMIT_FIELD_LIST(X) NULL;
 #undef X
-    return NULL;
 }
 
 const char *hr_limit_field_not_hot(const struct hr_limit *limit)
 {
-#define X(value, key, is_set, ...)                                                       \
-    if (!hr_limit_fields[value].is_fast && !hr_limit_fields[value].is_hot && (is_set)) { \
-        return key;                                                                      \
-    }
-    HR_LIMIT_FIELD_LIST(X)
+#define X(value, key, is_set, ...) \
+    (!hr_limit_fields[value].is_fast && !hr_limit_fields[value].is_hot && (is_set)) ? (key):
+    return HR_LIMIT_FIELD_LIST(X) NULL;
 #undef X
-    return NULL;
 }
 
 uint64_t hr_limit_field_value(const struct hr_limit *limit, enum hr_limit_field field)
