@@ -92,7 +92,8 @@ add_test(NAME lint/cycles
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_cycles.py" "${PROJECT_BINARY_DIR}")
 add_test(NAME lint/links
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_links.py" "${PROJECT_SOURCE_DIR}")
-set_tests_properties(lint/cycles lint/links PROPERTIES LABELS lint)
+add_test(NAME lint/skips COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/lint/test_skips.py")
+set_tests_properties(lint/cycles lint/links lint/skips PROPERTIES LABELS lint)
 if(NOT HEADROOM_SANITIZE)
   headroom_lint(purity check_purity.sh "${PROJECT_BINARY_DIR}")
 endif()

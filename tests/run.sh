@@ -33,9 +33,6 @@ bash tests/quiet.sh cmake --preset asan -DBUILD_TESTING=ON
 bash tests/quiet.sh --progress cmake --build --preset asan --parallel "$jobs" --target $targets
 echo 'testing'
 status=0
-log=build/asan/Testing/Temporary/LastTest.log
-rm -f $log
-bash tests/quiet.sh --progress ctest --preset asan --parallel "$jobs" --no-label-summary "$@" || status=$?
-[ ! -e $log ] || awk -f tests/skips.awk $log
+sh tests/ctest.sh --progress --preset asan --parallel "$jobs" "$@" || status=$?
 echo "$(($(date +%s) - began)) s in all"
 exit $status

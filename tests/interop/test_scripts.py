@@ -1,4 +1,4 @@
-"""What the scripts of the README say: of missing packages, of progress, and of skipped tests.
+"""What the scripts of the README say: of missing packages, and of progress.
 
     python3 test_scripts.py BUILD"""
 import pathlib
@@ -46,7 +46,7 @@ class Scripts(unittest.TestCase):
             self.assertEqual((status, re.findall(r"(?m)^    (.*)", printed)),
                              (1, [commands[manager]] if manager in commands else list(commands.values())))
 
-    def test_builds_and_tests_show_progress_and_the_reasons_of_skips(self):
+    def test_builds_and_tests_show_progress(self):
         (self.folder / "CMakeLists.txt").write_text("""
             cmake_minimum_required(VERSION 3.22)
             project(p NONE)
@@ -54,17 +54,12 @@ class Scripts(unittest.TestCase):
             foreach(i RANGE 1 40)
               add_custom_target(t${i} ALL COMMAND true)
               add_test(NAME t${i} COMMAND true)
-            endforeach()
-            add_test(NAME whole COMMAND sh -c "echo 'skipped: no tool' && exit 77")
-            set_tests_properties(whole PROPERTIES SKIP_RETURN_CODE 77)
-            add_test(NAME part COMMAND printf "%s\\\\n" "[ RUN      ] a_case" "skipped: no disk")""")
+            endforeach()""")
         run("cmake", "-G", "Ninja", ".", cwd=self.folder)
-        for command, total in (["cmake", "--build", "."], 40), (["ctest"], 42):
+        for command in ["cmake", "--build", "."], ["ctest"]:
             printed = run("bash", ROOT / "tests/quiet.sh", "--progress", *command, cwd=self.folder).stdout
-            counts = re.findall(rf"(?m)^  (\d+) of {total}, after \d+ s$", printed)
-            self.assertTrue(10 <= len(counts) < 20 and counts[-1] == str(total), printed)
-        skips = run("awk", "-f", ROOT / "tests/skips.awk", self.folder / "Testing/Temporary/LastTest.log")
-        self.assertEqual(skips.stdout, "skipped whole: no tool\nskipped part, a_case: no disk\n")
+            counts = re.findall(r"(?m)^  (\d+) of 40, after \d+ s$", printed)
+            self.assertTrue(10 <= len(counts) < 20 and counts[-1] == "40", printed)
 
     def test_each_skip_in_c_has_its_reason(self):
         for file in (ROOT / "tests").rglob("*.c"):

@@ -35,7 +35,7 @@ BUILD = ARGUMENTS.build
 
 
 def main():
-    unittest.main(argv=[sys.argv[0], *UNITTEST_ARGUMENTS])
+    unittest.main(argv=[sys.argv[0], *UNITTEST_ARGUMENTS], verbosity=2)
 
 
 def chosen(clients_by_name):

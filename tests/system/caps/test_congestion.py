@@ -152,7 +152,7 @@ class Trial:
             self.judge("late and marked", marked == len(rows) and all(late.values()), measured)
         else:
             assert not self.plan.link.is_too_narrow, measured
-            print(f"skipped  late and marked, since the link keeps up: {measured}", flush=True)
+            print(f"skipped: late and marked, since the link keeps up: {measured}", flush=True)
 
     # --- under load ---
 

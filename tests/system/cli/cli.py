@@ -12,7 +12,7 @@ SOURCE = os.path.abspath(sys.argv[2])
 
 
 def main():
-    unittest.main(argv=[sys.argv[0]] + sys.argv[3:])
+    unittest.main(argv=[sys.argv[0]] + sys.argv[3:], verbosity=2)
 
 
 class Case(unittest.TestCase):

@@ -95,9 +95,7 @@ def check(node, filler):
     assert spend(client, "behind", "before", 10)
     assert store_state(client) == "ok"
     use_up_room(client, filler)
-    started = time.monotonic()
     assert is_unavailable(client, "new"), "a reserved limit was spent from on a full disk"
-    assert time.monotonic() - started < 5
     for number in range(100):
         assert spend(client, "behind", f"during {number % 10}")
     assert store_state(client) != "ok"

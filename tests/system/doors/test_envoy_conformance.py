@@ -1,18 +1,20 @@
-"""The answers recorded from envoyproxy/ratelimit, over /json and over gRPC. Skipped where they are not at hand."""
+"""The answers recorded from envoyproxy/ratelimit, over /json and over gRPC. They are in HEADROOM_RECORDINGS."""
 import json
+import os
+import pathlib
 import sys
 import unittest
 
-from envoy_nodes import TESTS, build_folder, connect, post_json, running, timeless
+from envoy_nodes import build_folder, connect, post_json, running, timeless
 
 BUILD = build_folder()
-CASES = TESTS.parents[1] / "shared" / "conformance" / "envoy"
+RECORDINGS = os.environ.get("HEADROOM_RECORDINGS")
 GRPC_UNKNOWN = 2
 
 
 class Conformance(unittest.TestCase):
     def each_case(self, check):
-        for case in sorted(CASES.iterdir()):
+        for case in sorted(pathlib.Path(RECORDINGS, "envoy").iterdir()):
             files = {path.name: path.read_text(encoding="utf-8") for path in (case / "config").iterdir()}
             calls = [json.loads(line) for line in (case / "calls.jsonl").read_text(encoding="utf-8").splitlines()]
             with self.subTest(case.name), running(BUILD, files) as doors:
@@ -38,7 +40,7 @@ class Conformance(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if not CASES.is_dir():
-        print("skipped: the recorded answers of envoyproxy/ratelimit are not here")
+    if not RECORDINGS:
+        print("skipped: HEADROOM_RECORDINGS is not set")
         sys.exit(77)
     unittest.main()

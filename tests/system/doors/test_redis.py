@@ -1,6 +1,7 @@
 """The Redis door of a region of three nodes, so that answers come out of order."""
 import hashlib
 import json
+import os
 import pathlib
 import sys
 import tempfile
@@ -10,7 +11,7 @@ import unittest
 from redis_node import Client, Error, cluster, encode, open_door
 
 BUILD = sys.argv.pop(1)
-RECORDED = pathlib.Path(__file__).resolve().parents[4] / "shared" / "conformance" / "cl-throttle.jsonl"
+RECORDINGS = os.environ.get("HEADROOM_RECORDINGS")
 LIMITS = """
 rules:
   - {name: banned, when: {user: mallory}, action: deny}
@@ -93,9 +94,9 @@ class Redis(unittest.TestCase):
             self.assertIn(b"not HTTP", browser.file.read())
         self.assertEqual(self.remaining("posted"), 8)
 
-    @unittest.skipUnless(RECORDED.exists(), "no recorded answers of redis-cell")
+    @unittest.skipUnless(RECORDINGS, "HEADROOM_RECORDINGS is not set")
     def test_the_recorded_answers_of_redis_cell(self):
-        cases = [json.loads(line) for line in RECORDED.read_text().splitlines()]
+        cases = [json.loads(line) for line in pathlib.Path(RECORDINGS, "cl-throttle.jsonl").read_text().splitlines()]
         for case, reply in zip(cases, self.client.ask_all([case["command"] for case in cases]), strict=True):
             with self.subTest(case["command"]):
                 self.assertEqual("error" if isinstance(reply, Error) else reply, case.get("reply", "error"))
@@ -223,4 +224,4 @@ class Redis(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(verbosity=2)

@@ -188,6 +188,14 @@ static bool may_mount(void)
     return geteuid() == 0 && unshare(CLONE_NEWNS) == 0 && mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0;
 }
 
+/* Stands for all tests where they cannot run: cmocka takes a skip in a setup function for an error. */
+static void a_small_disk_can_be_mounted(void **state)
+{
+    (void)state;
+    print_message("skipped: only root can mount the small disk that this test fills\n");
+    skip();
+}
+
 int main(void)
 {
 #define TEST(function) cmocka_unit_test_setup_teardown(function, mount_disk, unmount_disk)
@@ -198,8 +206,8 @@ int main(void)
     };
 #undef TEST
     if (!may_mount()) {
-        print_message("skipped: only root can mount the small disk that this test fills\n");
-        return 0;
+        const struct CMUnitTest skipped[] = {cmocka_unit_test(a_small_disk_can_be_mounted)};
+        return cmocka_run_group_tests(skipped, NULL, NULL);
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,26 @@
+#!/bin/sh
+# ctest.sh [--progress] CTEST-ARGUMENT...: runs ctest through quiet.sh, and then prints what was skipped and why.
+#
+# When CI is set, a skip that skips.txt does not list is a failure. When HEADROOM_TEST_TIMES names a file, a line with
+# each test's wall time in seconds, its result and its name is appended to it.
+set -eu
+here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
+progress=
+if [ "${1:-}" = --progress ]; then
+    progress=$1
+    shift
+fi
+
+# Runs that share a build would overwrite each other's LastTest.log, so each has a report, with the tests' whole output.
+report=$(mktemp)
+trap 'rm -f "$report"' EXIT
+output_bytes_max=1000000000
+status=0
+bash "$here/quiet.sh" ${progress:+"$progress"} ctest --no-label-summary --output-junit "$report" \
+    --test-output-size-passed $output_bytes_max --test-output-size-failed $output_bytes_max "$@" || status=$?
+
+if [ -n "${HEADROOM_TEST_TIMES:-}" ]; then
+    awk -F '"' '/^\t<testcase / { printf "%.2f\t%s\t%s\n", $6, $8, $2 }' "$report" >>"$HEADROOM_TEST_TIMES"
+fi
+awk -v list="${CI:+$here/skips.txt}" -f "$here/skips.awk" "$report" || status=1
+exit "$status"
