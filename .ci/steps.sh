@@ -1,11 +1,18 @@
 # shellcheck shell=bash
-# What .ci/run and .ci/long share. A step is a function step_NAME; one that fails does not stop the others.
+# What .ci/run and .ci/long share. A step is a function step_NAME, the tests that `select_tests NAME` names, or both
+# in that order. A step that fails does not stop the others. Each script defines `build_tested PRESET`.
 jobs=$(nproc)
 logs=$(mktemp -d)
 trap 'rm -rf "$logs"' EXIT
-export CI=true            # a third-party client that cannot run is a failure
+export CI=true            # a skip is a failure unless tests/skips.txt lists it
 export HEADROOM_WERROR=ON # the presets read it, also in the scripts and tests that configure a build
 unset SUDO_USER           # tests/run.sh and deploy/try.sh stay root, like the other steps
+
+# Recorded answers of other limiters, which are not part of the repository.
+if [ -z "${HEADROOM_RECORDINGS:-}" ] && [ -d ../shared/conformance ]; then
+    HEADROOM_RECORDINGS=$(realpath ../shared/conformance)
+    export HEADROOM_RECORDINGS
+fi
 
 # Objects are shared between checkouts, so a second run compiles only what has changed. In depend mode a miss does not
 # run the preprocessor a second time.
@@ -26,13 +33,35 @@ build() {
     ) 9>"build/$1.lock"
 }
 
-# test_built PRESET [CTEST-ARGUMENT...]: for a caller that has built the targets it needs.
-test_built() { bash tests/quiet.sh ctest --preset "$1" --parallel "$jobs" --no-label-summary "${@:2}"; }
+# select_tests STEP PRESET CTEST-ARGUMENT...: adds a run of ctest to a step. No argument may hold a space.
+selections=()
+select_tests() { selections+=("$*"); }
 
-# run_tests PRESET [CTEST-ARGUMENT...]
-run_tests() {
-    build "$1"
-    test_built "$@"
+# selections_of STEP...: their lines "STEP PRESET CTEST-ARGUMENT...".
+selections_of() {
+    local step selection
+    for step; do
+        for selection in "${selections[@]}"; do
+            if [ "${selection%% *}" = "$step" ]; then
+                echo "$selection"
+            fi
+        done
+    done
+}
+
+# run_step NAME
+run_step() {
+    local rows row words status=0
+    if declare -F "step_$1" >/dev/null; then
+        "step_$1"
+    fi
+    mapfile -t rows < <(selections_of "$1")
+    for row in "${rows[@]}"; do
+        read -ra words <<<"$row"
+        build_tested "${words[1]}"
+        sh tests/ctest.sh --preset "${words[1]}" --parallel "$jobs" "${words[@]:2}" || status=1
+    done
+    return "$status"
 }
 
 # tidy: clang-tidy on the C files named on standard input, with clang's own flags. What is only proved is not compiled.
@@ -49,11 +78,19 @@ tidy() {
     done | xargs -0 -r -n 2 -P "$jobs" sh tests/lint/tidy.sh build/clang
 }
 
+list_steps() {
+    {
+        compgen -A function step_ | cut -d _ -f 2-
+        printf '%s\n' "${selections[@]%% *}"
+    } | sort -u
+}
+
 # require_steps NAME...
 require_steps() {
+    local step
     for step; do
-        if ! declare -F "step_$step" >/dev/null; then
-            echo "no step '$step'; there are: $(compgen -A function step_ | cut -d _ -f 2- | xargs)" >&2
+        if ! grep -qxF -- "$step" <<<"$(list_steps)"; then
+            echo "no step '$step'; there are: $(list_steps | xargs)" >&2
             exit 2
         fi
     done
@@ -68,7 +105,8 @@ run_steps() {
         set +e # the subshell stops at its first error; as an `if` condition it would not
         (
             set -e
-            "step_$step"
+            export HEADROOM_TEST_TIMES=$logs/$step.times
+            run_step "$step"
         ) 2>&1 | tee "$logs/$step.log"
         status=${PIPESTATUS[0]}
         set -e
@@ -77,9 +115,22 @@ run_steps() {
     done
 }
 
+# report_times STEP...: keeps each step's table of tests in build/test-times/SCRIPT-STEP.tsv, and prints the slowest.
+report_times() {
+    local step
+    mkdir -p build/test-times
+    printf '\nThe slowest tests, in seconds of wall time; all are in build/test-times:\n'
+    for step; do
+        if [ -e "$logs/$step.times" ]; then
+            sort -rn "$logs/$step.times" | tee "build/test-times/${0##*/}-$step.tsv" | sed "s/\$/\t$step/"
+        fi
+    done | sort -rn | awk 'NR <= 30 { printf "%8.1f  %s (%s)\n", $1, $3, $4 }'
+}
+
 # summarize NAME...: repeats why steps failed, since the end of a long log is what gets read. Fails if any did.
 summarize() {
     local step failed=0
+    report_times "$@"
     echo
     for step; do
         cat "$logs/$step.result" || true
@@ -88,6 +139,7 @@ summarize() {
             {
                 grep -E '\*\*\*(Failed|Timeout|Exception|Not Run)|^(FAIL|ERROR): |^[A-Za-z]*Error: |: error: ' \
                     "$logs/$step.log" || tail -n 10 "$logs/$step.log"
+                grep -A 10 '^FAIL: a skip is not listed' "$logs/$step.log"
             } | cut -c1-200 | tail -n 30 || true
         fi
     done

@@ -47,6 +47,8 @@ headroom_tests(unit/bench USES bench_codec)
 set(heavy unit/region/ownership/ownership unit/region/routing/router unit/node/core/caps unit/node/core/cap_customers
           unit/node/core/cap_reboots unit/node/core/cap_regions unit/node/core/cap_timeline unit/node/core/worker_pool)
 headroom_label(heavy ${heavy})
+add_custom_target(heavy_units) # the programs of all tests labelled heavy
+add_dependencies(heavy_units unit_chaos unit_node unit_region unit_storage_lmdb_torture_lmdb)
 set_tests_properties(${heavy} unit/limiter/persist/save unit/node/shard/shard PROPERTIES COST 100 TIMEOUT 1200)
 
 # The golden vectors once more, from an encoder that shares nothing with rpc/.
@@ -83,11 +85,16 @@ add_subdirectory(system/region)
 add_subdirectory(system/upgrade)
 add_subdirectory(system/workers)
 
+add_custom_target(test_programs) # what the tests need that are not cmocka's or a fuzz target's
+headroom_add_programs(test_programs "${PROJECT_SOURCE_DIR}")
+
 # The rules on the source itself. A sanitizer's own calls hide in the symbols, so purity is held in plain builds only.
 headroom_lint(planted test_lint.sh)
 headroom_lint(layers check_layers.sh "${PROJECT_SOURCE_DIR}")
 headroom_lint(banned check_banned.sh "${PROJECT_SOURCE_DIR}")
 headroom_lint(ages check_ages.sh "${PROJECT_SOURCE_DIR}")
+headroom_lint(selections check_selections.sh "${PROJECT_SOURCE_DIR}" "${PROJECT_BINARY_DIR}")
+headroom_lint(selections_planted test_selections.sh)
 add_test(NAME lint/cycles
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/lint/check_cycles.py" "${PROJECT_BINARY_DIR}")
 add_test(NAME lint/links

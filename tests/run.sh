@@ -5,11 +5,17 @@
 #   tests/run.sh                    the unit tests, except those labelled heavy, and one test of a real cluster
 #   tests/run.sh --all [ARGUMENT]   every test but the full-scale runs of .ci/long
 #   tests/run.sh ARGUMENT...        the tests that these ctest arguments select, such as -R unit/limiter
+#   tests/run.sh --selection        runs nothing, and prints the ctest arguments of the first form
 #
 # Under sudo, only the installation of packages runs as root. `sudo env -u SUDO_USER sh tests/run.sh` stays root, for
 # the tests that need it.
 set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)"
+selection='--tests-regex ^unit/|^region/counting$ --label-exclude ^(heavy|slow|long)$'
+if [ "${1:-}" = --selection ]; then
+    echo "$selection"
+    exit 0
+fi
 if [ -n "${SUDO_USER:-}" ]; then
     . deploy/leave-root.sh
     leave_root 'build test' build/asan tests/run.sh "$@"
@@ -20,7 +26,8 @@ began=$(date +%s)
 targets=all
 if [ $# -eq 0 ]; then
     targets='units headroomd'
-    set -- --tests-regex '^unit/|^region/counting$' --label-exclude '^(heavy|slow|long)$'
+    # shellcheck disable=SC2086 # one word for each argument
+    set -- $selection
 elif [ "$1" = --all ]; then
     shift
     set -- --label-exclude '^long$' "$@"

@@ -2,12 +2,16 @@
 # build_released.sh FOLDER VERSION: builds the releases of a version from this repository's history. For 0.1.0, 73447fd
 # goes to FOLDER and 71c0c58 to FOLDER/level-two. For 0.2.0, 0a5154af goes to FOLDER/level-three and 9243b2af to
 # FOLDER/level-four. For 0.3.0, 8bbea850 goes to FOLDER/level-five.
+#
+# The programs are kept in ~/.cache/headroom/released, by commit, system, compiler and the text of this script.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/../../.." && pwd)
 folder=${1:?usage: build_released.sh FOLDER VERSION}
+key=$({ cat /etc/os-release "$0" && "${CC:-cc}" --version && uname -m && echo "${CFLAGS:-}"; } | cksum | cut -d ' ' -f 1)
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/headroom/released
 
-# build COMMIT FOLDER [FURTHER-TARGET]
-build() {
+# compile COMMIT FOLDER [FURTHER-TARGET]
+compile() {
     mkdir -p "$2/$1"
     if ! git -c safe.directory="$root" -C "$root" archive "$1" >"$2/source.tar"; then
         echo "commit $1 is missing: run git fetch --unshallow, or set HEADROOM_RELEASED_BUILD" >&2
@@ -17,6 +21,21 @@ build() {
     rm "$2/source.tar"
     cmake -S "$2/$1" -B "$2" -G Ninja -DBUILD_TESTING=OFF -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-Og
     cmake --build "$2" --parallel "$(nproc)" --target headroomd ${3:+"$3"}
+}
+
+# build COMMIT FOLDER [FURTHER-TARGET]
+build() {
+    kept=$cache/$1-$key
+    if [ ! -d "$kept" ]; then
+        compile "$@"
+        mkdir -p "$cache"
+        partial=$(mktemp -d "$kept.XXXXXX")
+        cp "$2/headroomd" ${3:+"$2/$3"} "$partial"
+        mv -T "$partial" "$kept" || rm -r "$partial" # another checkout was first
+        return
+    fi
+    mkdir -p "$2"
+    cp -f "$kept"/* "$2"
 }
 
 [ -z "${HEADROOM_RELEASED_BUILD:-}" ] || exit 0
