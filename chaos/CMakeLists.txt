@@ -31,7 +31,15 @@ if(BUILD_TESTING)
   add_test(NAME chaos/scaling
     COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/scripts/scaling.py" "$<TARGET_FILE:headroom-chaos>")
   set_tests_properties(chaos/scaling PROPERTIES LABELS "sim;slow" TIMEOUT 1800)
-  add_test(NAME chaos/smoke
-    COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/smoke.sh" "$<TARGET_FILE:headroom-chaos>" 4)
-  set_tests_properties(chaos/smoke PROPERTIES LABELS sim TIMEOUT 3000)
+
+  # The rows share the seeds that once found a fault. chaos/smoke adds new ones, and checks that every fault has struck.
+  set(smoke sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/smoke.sh")
+  set(notes "${CMAKE_CURRENT_BINARY_DIR}/smoke")
+  set(rows 8)
+  foreach(row RANGE 1 ${rows})
+    add_test(NAME chaos/smoke_${row} COMMAND ${smoke} --row ${row} ${rows} "${notes}" "$<TARGET_FILE:headroom-chaos>")
+    set_tests_properties(chaos/smoke_${row} PROPERTIES LABELS sim TIMEOUT 3000 FIXTURES_SETUP smoke_rows)
+  endforeach()
+  add_test(NAME chaos/smoke COMMAND ${smoke} --after-rows "${notes}" "$<TARGET_FILE:headroom-chaos>" 4)
+  set_tests_properties(chaos/smoke PROPERTIES LABELS sim TIMEOUT 3000 FIXTURES_REQUIRED smoke_rows)
 endif()

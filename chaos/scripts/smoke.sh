@@ -2,13 +2,37 @@
 # smoke.sh HEADROOM-CHAOS [SEEDS [FIRST]]: seeds that have found something once, then so many (20) from FIRST on
 # (600), but for no longer than a minute. Over all of them each kind of fault must have struck. Every other new seed has
 # operator actions.
+#
+# To run the old seeds side by side, ctest first runs each row K of N with `--row K N FOLDER` before these arguments.
+# `--after-rows FOLDER` then runs only the new seeds, and counts the faults that the rows have noted in FOLDER too.
 set -eu
-chaos=$1
+row=1 rows=1 mode=$1
+case $mode in
+--row)
+    row=$2 rows=$3 notes=$4
+    shift 4
+    mkdir -p "$notes"
+    ;;
+--after-rows)
+    row=none notes=$2
+    shift 2
+    ;;
+esac
+program=$1
 seeds=${2:-20}
 first=${3:-600}
 
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
+
+# The old seeds below are dealt out to the rows in turn. They are counted in a file, since some run in subshells.
+run_if_in_row() {
+    echo >>"$folder/turns"
+    if [ "$row" = $(($(wc -l <"$folder/turns") % rows + 1)) ]; then
+        "$program" "$@"
+    fi
+}
+chaos=run_if_in_row
 
 # The faults of a seed that names none. Incidents or right clocks would change the runs that found something.
 basic=crash,stop,pause,slow,step-wall,drift,disk-slow,disk-fail,disk-full
@@ -624,6 +648,15 @@ for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-maj
     sim --seed 1 --regions 2 --nodes 3 --rps 50 --faults "$kind"
 done
 
+case $mode in
+--row)
+    cp "$folder/struck" "$notes/struck_$row"
+    exit 0
+    ;;
+--after-rows) cat "$notes"/struck_* >>"$folder/struck" ;;
+esac
+
+chaos=$program
 faults=
 tried=0
 end=$(($(date +%s) + 60))
