@@ -32,7 +32,9 @@ def main(build, *options):
             [program, "--no-color", "--config-file", gateway.HERE / "schemathesis.toml", "run",
              f"http://{node.api}/openapi.json", "--checks", "all", "-H", f"Authorization: Bearer {token}",
              "-H", f"X-Headroom-Token: {token}", *(options or ["--generation-deterministic", "--max-examples", "10"])],
-            cwd=folder, env={"HOME": folder}, check=False).returncode
+            cwd=folder, check=False,
+            env={"HOME": folder, "SCHEMATHESIS_HOOKS": str(gateway.HERE / "schemathesis_hooks.py"),
+                 "PYTHONDONTWRITEBYTECODE": "1"}).returncode
         node.stop()
     sys.exit(status)
 
