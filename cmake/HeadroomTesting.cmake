@@ -16,8 +16,8 @@ function(headroom_label label)
   set_property(TEST ${ARGN} APPEND PROPERTY LABELS ${label})
 endfunction()
 
-# headroom_add_programs(TARGET FOLDER): makes TARGET build the programs, objects and shared libraries that `all` builds in
-# FOLDER and below, except those of headroom_tests() and headroom_fuzzers().
+# headroom_add_programs(TARGET FOLDER): makes TARGET build the programs, objects and shared libraries that `all`
+# builds in FOLDER and below, except those of headroom_tests() and headroom_fuzzers().
 function(headroom_add_programs target folder)
   get_directory_property(candidates DIRECTORY "${folder}" BUILDSYSTEM_TARGETS)
   list(FILTER candidates EXCLUDE REGEX "^(unit_|integration|fuzz_)")

@@ -7,7 +7,8 @@
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/../../.." && pwd)
 folder=${1:?usage: build_released.sh FOLDER VERSION}
-key=$({ cat /etc/os-release "$0" && "${CC:-cc}" --version && uname -m && echo "${CFLAGS:-}"; } | cksum | cut -d ' ' -f 1)
+tools="$(uname -m) $("${CC:-cc}" --version) ${CFLAGS:-}"
+key=$(echo "$tools" | cat - /etc/os-release "$0" | cksum | cut -d ' ' -f 1)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/headroom/released
 
 # compile COMMIT FOLDER [FURTHER-TARGET]
