@@ -139,7 +139,7 @@ summarize() {
             {
                 grep -E '\*\*\*(Failed|Timeout|Exception|Not Run)|^(FAIL|ERROR): |^[A-Za-z]*Error: |: error: ' \
                     "$logs/$step.log" || tail -n 10 "$logs/$step.log"
-                grep -A 10 '^FAIL: a skip is not listed' "$logs/$step.log"
+                sed -n '/^FAIL: a skip is not listed/,$p' "$logs/$step.log" | tail -n +2
             } | cut -c1-200 | tail -n 30 || true
         fi
     done
