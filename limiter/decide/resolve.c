@@ -291,7 +291,9 @@ HR_APART static enum hr_err touch_named(struct hr_limiter *limiter, struct hr_re
             set_limit(limiter, touched, limit);
             touched->terms = (struct hr_terms){0};
             err = identify_by_key(limiter, touched);
-            err = err != HR_OK ? err : require_tenant(limiter, touched->limit);
+            if (err == HR_OK) {
+                err = require_tenant(limiter, touched->limit);
+            }
         }
     }
     return err;
@@ -324,7 +326,9 @@ static enum hr_err read_terms_of(struct hr_limiter *limiter, struct hr_touched *
     const enum hr_purpose purpose = refunds ? HR_FOR_CHARGE : request->purpose;
     enum hr_err err =
         hr_terms_of(touched->limit, &limiter->resolver->staged, purpose, &touched->terms, &limiter->resolver->fault);
-    touched->id = err == HR_OK && touched->terms.is_retry ? hr_retry_budget_twin(touched->id) : touched->id;
+    if (err == HR_OK && touched->terms.is_retry) {
+        touched->id = hr_retry_budget_twin(touched->id);
+    }
     return err;
 }
 
@@ -439,8 +443,12 @@ HR_APART static enum hr_err refine(struct hr_limiter *limiter, struct hr_resolve
     if (request->key_costs != NULL && request->purpose == HR_FOR_CHARGE) {
         select_by_key_costs(resolved, request);
     }
-    err = err != HR_OK || limiter->resolver->is_plain_by_file ? err : read_terms(limiter, resolved, request);
-    err = err == HR_OK && request->settles ? select_settled(limiter->resolver, resolved, request) : err;
+    if (err == HR_OK && !limiter->resolver->is_plain_by_file) {
+        err = read_terms(limiter, resolved, request);
+    }
+    if (err == HR_OK && request->settles) {
+        err = select_settled(limiter->resolver, resolved, request);
+    }
     if (limiter->live.overrides != NULL) {
         apply_overrides(limiter, resolved);
     }
@@ -523,7 +531,9 @@ HR_APART static enum hr_err resolve_both_paths(struct hr_limiter *limiter, struc
         }
     }
     enum hr_err err = resolve(limiter, &other, &reading);
-    err = err != HR_OK ? err : resolve(limiter, resolved, request);
+    if (err == HR_OK) {
+        err = resolve(limiter, resolved, request);
+    }
     if (err != HR_OK || is_denied_by_rule(resolved)) {
         return err;
     }

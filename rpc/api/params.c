@@ -852,11 +852,10 @@ void hr_params_encode(const struct hr_params *params, struct hr_packer *packer)
 
 #define IS_OF_CHECK(name) ((P(name) & HR_CHECK_PARAMS & ~P(ATTRIBUTES)) != 0)
 
-/* Copies a check's flags and numbers between hr_params and hr_alike, and resets its other fields. */
+/* Copies a check's flags and numbers between hr_params and hr_alike, and resets its other fields. The conditions are
+ * constants, so it is an expression: an `if` for each parameter would count against a function's branches. */
 #define COPY_FIELD(name, key, field, type, bounds, preset, ...) \
-    if (IS_OF_CHECK(name)) {                                    \
-        to->field = IS_NUMBER(field) ? from->field : (preset);  \
-    }
+    IS_OF_CHECK(name) ? (void)(to->field = IS_NUMBER(field) ? from->field : (preset)) : (void)0;
 
 static void learn(struct hr_alike *to, struct hr_span map, const struct hr_params *from)
 {
