@@ -2,7 +2,8 @@
 # check_banned.sh ROOT: the habits that a compiler does not check.
 #
 #   in C      no banned call, no // comment, no function over 70 lines, no __int128 outside base/u128.h; in a folder
-#             that is declared PURE no floating point; no retired word in a name or comment
+#             that is declared PURE no floating point; no retired word in a name or comment; no assignment that
+#             hides an `if`; no hr_ tag that names two types
 #   in code   no line over 120 columns
 #   anywhere  no note of unfinished work, no path of one machine
 #
@@ -65,7 +66,41 @@ check_c_file() {
             printf "%s:%d: %s\n", file, at, what
         }
 
+        # True for `x = condition ? y : x;` and `x = condition ? x : y;`, also as a branch of a longer chain.
+        function hides_if(text, at, target, depth, c, part, is_branch) {
+            sub(/^ *#define +[A-Za-z0-9_]+([(][^)]*[)])?/, "", text)
+            if (!(at = index(text, " = "))) {
+                return 0
+            }
+            target = substr(text, 1, at)
+            text = substr(text, at + 3)
+            gsub(/ /, "", target)
+            gsub(/ /, "", text)
+            for (at = 1; at <= length(text); at++) {
+                c = substr(text, at, 1)
+                depth += (c ~ /[[({]/) - (c ~ /[])}]/)
+                if (depth > 0 || c !~ /[?:;]/) {
+                    part = part c
+                    continue
+                }
+                if (is_branch && c != "?" && part == target) {
+                    return 1
+                }
+                is_branch = c != ";"
+                part = ""
+            }
+            return 0
+        }
+
         { code = " " $0 }
+        {
+            statement = statement code
+            sub(/\\$/, "", statement)
+        }
+        /; *\\?$/ && index(statement, "?") && hides_if(statement) {
+            report(NR, "an assignment that keeps the old value in one branch: write `if`")
+        }
+        /[;{}] *\\?$|^ *(case .*|[a-z_]+): *$|^#.*[^\\]$/ { statement = "" }
         match(code, "[^A-Za-z0-9_](" banned ")[ ]*[(]") {
             call = substr(code, RSTART + 1, RLENGTH - 1)
             sub("[ ]*[(]$", "", call)
@@ -84,10 +119,19 @@ check_c_file() {
     '
 }
 
+# Reports each definition of an hr_ tag, in the files named on standard input, that is not its first.
+find_repeated_tags() {
+    xargs grep -HnoE '(struct|union|enum) hr_[a-z0-9_]+ [{]' /dev/null | awk -F '[: ]' '
+        $4 in first { printf "%s:%d: the tag %s also names a type in %s\n", $1, $2, $4, first[$4] }
+        !($4 in first) { first[$4] = $1 }
+    '
+}
+
 find_violations() {
     find_files -name '*.[ch]' | while read -r file; do
         check_c_file "$file"
     done
+    find_files -name '*.[ch]' | find_repeated_tags
     find_files -name '*.[ch]' | grep_words "$retired"
     find_files -name '*.[ch]' | grep -E "$protocols" | grep_words "$retired_in_protocols"
     find_files -name '*.[ch]' -o -name '*.sh' -o -name '*.awk' -o -name '*.py' -o -name '*.cmake' \

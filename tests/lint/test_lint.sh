@@ -27,8 +27,16 @@ make_clean_tree() {
  * a float in comments are words. So are half-life, a letter, a factor and the key `charter`. */
 static const char *const texts[] = {"strcpy(charter", "// \" double", "'"};
 
+struct hr_pair {
+    unsigned a, b;
+};
+
 const char *hr_a(unsigned index)
 {
+    struct hr_pair pair = {index, 1};
+    index = index > 9 ? index - 9 : pair.a;
+    index = 1 + (pair.b ? index : 2);
+    index = pair.a ? 1 : index ? 2 : 0;
     return index < 3 ? texts[index] : "";
 }
 C
@@ -124,6 +132,14 @@ plant check_banned.sh node/core/n.h 'int hr_n; // why\n' 'a // comment'
 plant check_banned.sh base/a.h 'int hr_next_tenure(void);\n' 'a retired word'
 plant check_banned.sh base/a.h '/* Of two Charters. */\n' 'a retired word'
 plant check_banned.sh node/core/n.h '#define HR_LETTER_BYTES 1\n' 'a retired word'
+for statement in 'n = a ? 1 : n;' 'n = a ? n : 1;' 'p->n[i + 1] = f(a, b) ? 1\n    : p->n[i + 1];' \
+    'n = a ? 0 : b ? 1 : n;' 'case 1:\n    n = a ? (struct s){1} : n; /* why */' \
+    '#define N(a) \\\n    n = a ? 1 : n;'; do
+    plant check_banned.sh node/core/n.h "$statement\n" 'an assignment that keeps the old value'
+done
+for keyword in struct union enum; do
+    plant check_banned.sh node/core/n.h "$keyword hr_pair {\n" 'the tag hr_pair also names a type in base/a.c'
+done
 plant check_banned.sh base/a.h 'float hr_share(void);\n' 'floating point'
 plant check_banned.sh base/a.h 'int hr_share(double of);\n' 'floating point'
 plant check_banned.sh base/a.h 'typedef __int128 hr_wide;\n' '__int128'
