@@ -32,6 +32,7 @@ struct outage_count {
         degraded; /* of that, in degraded answers without an id: a retry may share its charge with another answer */
     uint64_t by_fallback; /* in degraded answers to requests that touch no other counter */
     uint64_t cost_max;
+    uint64_t deferred_refunds; /* units that a journal may deliver until the outage ends */
 };
 
 /* From a fault until the region has settled. */
@@ -44,11 +45,12 @@ struct outage {
 struct bound {
     struct outage_count outage;
     struct hr_model low;
-    hr_ns span;           /* the longest from sending to answer, since the low model was untouched */
-    hr_ns charged_at;     /* when last an answer told of a charge, */
-    hr_ns debited_at;     /* ... and of a `charge` */
-    uint32_t credits;     /* refunds and resets in flight */
-    hr_ns credited_until; /* the last of them had taken effect by then, if at all */
+    hr_ns span;             /* the longest from sending to answer, since the low model was untouched */
+    hr_ns charged_at;       /* when last an answer told of a charge, */
+    hr_ns debited_at;       /* ... and of a `charge` */
+    uint32_t credits;       /* refunds and resets in flight */
+    hr_ns credited_until;   /* the last of them had taken effect by then, if at all */
+    uint64_t stray_refunds; /* deferred refunds of a count that is lost: they may lower the new count */
 };
 
 /* A charge that may be forgotten. */
@@ -305,6 +307,9 @@ static void end_credit(struct hr_bounds *bounds, const struct hr_bounds_query *q
         struct bound *bound = &region->bounds[touch->counter];
         bound->credits--;
         bound->credited_until = hr_max(bound->credited_until, query->at + (is_done ? 1 : LATE_NS));
+        if (!is_done && query->adjusts == HR_ADJUST_REFUND) {
+            bound->outage.deferred_refunds += touch->cost;
+        }
     }
 }
 
@@ -320,6 +325,7 @@ void hr_bounds_ask(struct hr_bounds *bounds, const struct hr_bounds_query *query
 /* What all regions have spent of it is less then by what only this one knows. */
 static void forget_all(struct hr_bounds *bounds, struct region *region, uint32_t counter)
 {
+    region->bounds[counter].stray_refunds = region->bounds[counter].outage.deferred_refunds;
     hr_model_deinit(&bounds->world.bounds[counter].low, &bounds->low[bounds->config.universe->counter_limits[counter]]);
     hr_model_deinit(&region->bounds[counter].low, &bounds->low[bounds->config.universe->counter_limits[counter]]);
 }
@@ -481,6 +487,19 @@ static bool has_fallback(const struct hr_bounds *bounds, const struct hr_limit *
            !is_capped(bounds, limit);
 }
 
+/* When an outage ends, the journals have delivered their refunds. */
+static void settle_refunds(struct hr_bounds *bounds, struct region *region, hr_ns at)
+{
+    for (uint32_t i = 0; i < bounds->config.universe->counter_count; i++) {
+        struct bound *bound = &region->bounds[i];
+        if (bound->stray_refunds > 0) {
+            const struct hr_rule *low = &bounds->low[bounds->config.universe->counter_limits[i]];
+            (void)hr_model_adjust(&bound->low, low, HR_ADJUST_REFUND, bound->stray_refunds, steady(fast(at)));
+        }
+        bound->stray_refunds = bound->outage.deferred_refunds = 0;
+    }
+}
+
 /* By now the owners have been charged for what the fallback admitted, unless a ledger or a counter was lost. */
 static void end_outage(struct hr_bounds *bounds, struct region *region, hr_ns at)
 {
@@ -520,6 +539,7 @@ void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct 
         }
         (void)forgive_moved(bounds, index);
         end_outage(bounds, region, at);
+        settle_refunds(bounds, region, at);
         region->is_wide = false;
         region->calm_at = at;
     } else if (!region->is_shaky && is_shaky) {
@@ -582,6 +602,7 @@ static bool fits_low(struct hr_bounds *bounds, const struct hr_bounds_query *que
     const struct region *region = &bounds->regions[query->region];
     const struct bound *bound = &region->bounds[touch->counter];
     struct hr_rule low = slackened(bounds, region, touch->limit, bound->span);
+    low.capacity += bound->stray_refunds;
     if (is_bucket(&limit_of(bounds, touch->counter)->rule) && is_shared(bounds, limit_of(bounds, touch->counter))) {
         low.capacity +=
             hr_query_in_blocks(query, touch->counter); /* another region may return what has refilled here */

@@ -20,7 +20,7 @@
  * quota must show what the fallback admitted, unless a process ended or a right moved.
  *
  * A `charge` counts like an admitted request that needs no room. A refund or reset lowers the low bound when it is
- * sent.
+ * sent. If the count is forgotten while a journal may still have the refund, that may lower the new count instead.
  *
  * Thread: one at a time. Memory: heap. Time: since the run began. */
 #ifndef HR_CHAOS_CHECK_BOUNDS_H

@@ -641,6 +641,11 @@ done
 # Late charges open windows from behind a congested link.
 "$chaos" sim --seed 1021 --regions 1 --nodes 3 --workers 3 --workload mixed --rps 300 --lasts 120s --layout spread \
     --limits chaos/defects/first-use.yaml
+# A refund waits in a journal while the only copy of its counter is lost, and then lowers the new count.
+printf '%s\n' "2770 2487 cut eu-2 eu-3" "5957 14043 cut-one-way eu-2 eu" "8390 11610 stop eu-1" \
+    "9736 346 cut-one-way eu-3 all" "10173 9827 stop eu" "10380 5977 limits-missing eu-3" >"$folder/schedule"
+"$chaos" sim --seed 216024206609441 --regions 1 --nodes 3 --lasts 30s --rps 1000 --keys 1000 --flush 100ms \
+    --workers 1 --route 100 --clocks right --limits chaos/defects/reserved.yaml --ids --schedule "$folder/schedule"
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

@@ -256,6 +256,29 @@ static void several_faults_forgive_earlier_spending_only_if_both_copies_may_be_g
     assert_int_equal(violations_of_look(fixture, 73 * S, 200), 0);
 }
 
+/* A journal keeps a refund while both copies of its counter are lost. It is then taken from the new count. */
+static void a_late_refund_may_outlast_the_count_that_it_was_for(void **state)
+{
+    struct fixture *fixture = *state;
+    struct hr_bounds_query refund = query(fixture, 71 * S);
+    const struct hr_response_decision deferred = told(true, 0);
+    refund.adjusts = HR_ADJUST_REFUND;
+    spend_before_an_outage(fixture);
+    hr_bounds_ask(fixture->bounds, &refund);
+    assert_int_equal(hr_bounds_answer(fixture->bounds, &refund, &deferred), HR_OK);
+    assert_int_equal(violations_of_look(fixture, 72 * S, 22), 1);
+    fixture->marks.losses++;
+    assert_int_equal(violations_of_look(fixture, 80 * S, 200), 0);
+    for (int i = 0; i < 5; i++) {
+        answer(fixture, 80 * S, false);
+    }
+    assert_int_equal(violations_of_look(fixture, 81 * S, 196), 0);
+    assert_int_equal(violations_of_look(fixture, 81 * S, 197), 1);
+    pass(fixture, 82 * S, 100 * S, 0);
+    assert_int_equal(violations_of_look(fixture, 100 * S, 196), 0);
+    assert_int_equal(violations_of_look(fixture, 100 * S, 197), 1);
+}
+
 static void a_region_that_is_founded_twice_has_no_common_count_meanwhile(void **state)
 {
     struct fixture *fixture = *state;
@@ -272,6 +295,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_fallback_is_held_to_its_bound_and_charged, set_up_quota, tear_down),
         cmocka_unit_test_setup_teardown(several_faults_forgive_earlier_spending_only_if_both_copies_may_be_gone,
                                         set_up_quota, tear_down),
+        cmocka_unit_test_setup_teardown(a_late_refund_may_outlast_the_count_that_it_was_for, set_up_quota, tear_down),
         cmocka_unit_test_setup_teardown(a_region_that_is_founded_twice_has_no_common_count_meanwhile, set_up_quota,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_slot_must_be_held_for_its_ttl, set_up, tear_down),
