@@ -646,6 +646,10 @@ printf '%s\n' "2770 2487 cut eu-2 eu-3" "5957 14043 cut-one-way eu-2 eu" "8390 1
     "9736 346 cut-one-way eu-3 all" "10173 9827 stop eu" "10380 5977 limits-missing eu-3" >"$folder/schedule"
 "$chaos" sim --seed 216024206609441 --regions 1 --nodes 3 --lasts 30s --rps 1000 --keys 1000 --flush 100ms \
     --workers 1 --route 100 --clocks right --limits chaos/defects/reserved.yaml --ids --schedule "$folder/schedule"
+# No counter changes after a disk has failed, and the answers to ids must be stored all the same.
+printf '%s\n' "10790 5546 disk-fail eu" "17912 655 stop eu-1" >"$folder/schedule"
+"$chaos" sim --seed 216024206609541 --regions 1 --nodes 1 --lasts 90s --rps 300 --keys 1 --flush 10ms --workers 1 \
+    --route 0 --clocks right --limits chaos/defects/credits.yaml --schedule "$folder/schedule"
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

@@ -143,6 +143,7 @@ void hr_shard_tick(struct hr_shard *shard, struct hr_now now)
 
 void hr_shard_drain(struct hr_shard *shard)
 {
+    shard->is_draining = true;
     hr_limiter_end_reserves(shard->limiter);
 }
 

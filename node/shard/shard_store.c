@@ -111,13 +111,28 @@ static bool drain_counters(struct hr_shard *shard, struct hr_now now, bool force
     return false;
 }
 
+/* False: there are more. */
+static bool drain_replies(struct hr_shard *shard, struct hr_now now)
+{
+    return hr_reply_log_put(shard->reply_log, &shard->replies, &shard->batch, now.steady);
+}
+
+static bool has_puts(const struct hr_shard *shard)
+{
+    return shard->batch.put_count > 0 || shard->log->segment.used > 0;
+}
+
 static void drain_changes(struct hr_shard *shard, struct hr_now now, bool force)
 {
-    bool has_all_replies =
-        shard->omits_replies || hr_reply_log_put(shard->reply_log, &shard->replies, &shard->batch, now.steady);
+    bool has_all_replies = shard->omits_replies || drain_replies(shard, now);
     drain_leases(shard, now);
     drain_debts(shard, now);
-    bool has_all_counters = drain_counters(shard, now, force), is_all = has_all_counters && has_all_replies;
+    const bool has_all_counters = drain_counters(shard, now, force);
+    if (shard->omits_replies && !has_puts(shard) && !shard->has_failed_draining) { /* no counter is waiting */
+        shard->omits_replies = false;
+        has_all_replies = drain_replies(shard, now);
+    }
+    const bool is_all = has_all_counters && has_all_replies;
     bool is_open = !has_all_counters && has_room(shard) && shard->log->slices + 1 < 1U << shard->doublings;
     shard->log->slices = is_open ? shard->log->slices + 1 : 0;
     if (is_all) {
@@ -269,6 +284,7 @@ static void note_failure(struct hr_shard *shard, hr_ns now)
     }
     shard->sent_since = 0;
     shard->omits_replies = true;
+    shard->has_failed_draining = shard->is_draining;
     shard->counts.batches_failed++;
     shard->store_pause_until = now + STORE_PAUSE_NS;
 }

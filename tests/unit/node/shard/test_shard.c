@@ -1102,6 +1102,46 @@ static void after_a_failure_deletes_go_first_and_answers_last(void **state)
     close_rig(rig);
 }
 
+/* The quota is spent, so no counter changes after the failure. */
+static void answers_are_stored_after_a_failure_although_no_counter_changes(void **state)
+{
+    (void)state;
+    for (int stops = 0; stops < 2; stops++) {
+        struct hr_limit limit = limit_of("q", quota_rule(5), HR_PERIODIC);
+        struct rig *rig = open_rig(&limit, 1);
+        assert_true(take(rig, (struct ask){.cost = 5}));
+        flush(rig);
+        assert_false(take(rig, (struct ask){.cost = 1, .id = "x"}));
+        assert_true(commit(rig, true));
+        fail_next(rig, HR_E_IO);
+        assert_true(settle(rig));
+        if (stops) {
+            stop_clean(rig);
+            begin_boot(rig);
+        } else {
+            flush(rig);
+            crash(rig);
+        }
+        assert_false(take(rig, (struct ask){.cost = 1, .id = "x"}));
+        assert_int_equal(hr_shard_counts(rig->shard).repeated, 1);
+        close_rig(rig);
+    }
+}
+
+static void answers_that_the_store_refuses_do_not_hold_up_a_stop(void **state)
+{
+    (void)state;
+    struct hr_limit limit = limit_of("q", quota_rule(5), HR_PERIODIC);
+    struct rig *rig = open_rig(&limit, 1);
+    assert_false(take(rig, (struct ask){.cost = 6, .id = "x"}));
+    hr_shard_drain(rig->shard);
+    assert_true(commit(rig, true));
+    fail_next(rig, HR_E_FULL);
+    assert_true(settle(rig));
+    assert_false(commit(rig, true));
+    close_rig(rig);
+}
+
 /* The first of an id is refused because the store fails: the id is free again, and nothing was consumed. */
 static void an_id_that_was_refused_starts_afresh(void **state)
 {
@@ -1871,6 +1911,8 @@ int main(void)
         cmocka_unit_test(a_retry_after_a_restart_gets_the_first_answer),
         cmocka_unit_test(an_answer_is_in_the_store_for_about_a_minute),
         cmocka_unit_test(after_a_failure_deletes_go_first_and_answers_last),
+        cmocka_unit_test(answers_are_stored_after_a_failure_although_no_counter_changes),
+        cmocka_unit_test(answers_that_the_store_refuses_do_not_hold_up_a_stop),
         cmocka_unit_test(an_id_that_was_refused_starts_afresh),
         cmocka_unit_test(a_check_many_that_waits_asks_for_all_at_once_and_decides_each_once),
         cmocka_unit_test(requests_that_are_prepared_together_get_the_same_answers),
