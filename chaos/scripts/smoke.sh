@@ -650,6 +650,15 @@ printf '%s\n' "2770 2487 cut eu-2 eu-3" "5957 14043 cut-one-way eu-2 eu" "8390 1
 printf '%s\n' "10790 5546 disk-fail eu" "17912 655 stop eu-1" >"$folder/schedule"
 "$chaos" sim --seed 216024206609541 --regions 1 --nodes 1 --lasts 90s --rps 300 --keys 1 --flush 10ms --workers 1 \
     --route 0 --clocks right --limits chaos/defects/credits.yaml --schedule "$folder/schedule"
+# A paused node asks the standby too, which admits the check. The caller gets the owner's denial.
+printf '%s\n' "6840 451 cut-one-way ap-3 sa" "6847 112 delay us all 1731" "7694 8710 delay sa-1 all 1523" \
+    "8980 3757 stop eu" "9632 14754 swizzle af-3" "10256 26693 limits-lower af-2" "10837 261 pause us-2" \
+    "11037 53 pause us-1" "11158 204 pause us-2" "11462 170 pause us-1" "11657 241 pause us-1" \
+    "11787 10598 swizzle af-2" "11962 161 pause us-2" "11996 15543 swizzle af-1" "12131 159 pause us-2" \
+    "12251 102 pause us-1" "12263 974 cut af-2 sa-1" "12389 219 pause us-3" "12703 175 pause us-3" \
+    "12919 170 pause us-1" "13090 298 pause us-1" >"$folder/schedule"
+"$chaos" sim --seed 216024206609277 --regions 5 --nodes 3 --lasts 60s --rps 300 --keys 1 --flush 10ms --workers 2 \
+    --route 100 --clocks right --schedule "$folder/schedule"
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

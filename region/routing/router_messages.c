@@ -1,4 +1,7 @@
+#include "limiter/fallback/fallback.h"
+#include "limiter/memory/estimates.h"
 #include "region/routing/router_state.h"
+#include "rpc/api/compact.h"
 
 /* The size limit of a batch. A single call or answer that is longer gets its own message. */
 #define MESSAGE_BYTES 65536U
@@ -104,15 +107,36 @@ static void ask_again(struct hr_router *router, struct hr_job *job, hr_ns now)
     job->extra_wait_ns = hr_job_overdue(job, now);
 }
 
-static void receive_answer(struct hr_router *router, const struct hr_wire_answer *wire, const struct hr_pieces *bytes,
-                           hr_ns now)
+/* Answers a check that was sent twice, and whose second call may still be in flight. If that admits it too, the journal
+ * undoes one charge. But if this answer is a denial, the second call's charge stays (docs/internals/adr/0066). */
+static void answer_before_second_call(struct hr_router *router, struct hr_job *job, const struct hr_pieces *bytes,
+                                      struct hr_now now)
+{
+    const bool may_charge = hr_job_find_charges(router, job, now); /* the answer frees the params */
+    hr_job_answer_pieces(router, job, bytes, HR_VERDICT_RESULT);
+    if (!may_charge || hr_is_admission(hr_buffer_bytes(&router->buffers, job->answer))) {
+        return;
+    }
+    struct hr_limiter *limiter = router->config.limiter;
+    for (uint32_t i = 0; i < router->touches.count; i++) {
+        const struct hr_touch *touch = &router->touches.at[i];
+        if (hr_limiter_is_billed(limiter, touch->name)) {
+            hr_estimates_mark_counter(hr_limiter_estimates(limiter), touch->counter, HR_CAUSE_LOST_REQUEST);
+        }
+    }
+}
+
+static void receive_answer(struct hr_router *router, uint64_t from, const struct hr_wire_answer *wire,
+                           const struct hr_pieces *bytes, struct hr_now now)
 {
     struct hr_job *job = hr_job_find(router, wire->id);
     if (job == NULL || job->state != HR_JOB_ASKING || job->hops > 0) {
         return;
     }
     if (wire->verdict == HR_VERDICT_NOT_NOW || (wire->verdict == HR_VERDICT_FAULT && is_detour(job))) {
-        ask_again(router, job, now);
+        ask_again(router, job, now.steady);
+    } else if (wire->verdict == HR_VERDICT_RESULT && job->tried.count > 0 && from != job->target) {
+        answer_before_second_call(router, job, bytes, now);
     } else {
         hr_job_answer_pieces(router, job, bytes, wire->verdict);
     }
@@ -136,7 +160,7 @@ static enum hr_err receive_calls(struct hr_router *router, uint64_t from, struct
     return err;
 }
 
-static enum hr_err receive_answers(struct hr_router *router, struct hr_span body, hr_ns now)
+static enum hr_err receive_answers(struct hr_router *router, uint64_t from, struct hr_span body, struct hr_now now)
 {
     struct hr_wire_answer wire;
     struct hr_pieces bytes;
@@ -146,7 +170,7 @@ static enum hr_err receive_answers(struct hr_router *router, struct hr_span body
     while (err == HR_OK && !hr_le_is_at_end(&in)) {
         err = hr_wire_get_answer(&in, &router->texts, &wire, &bytes);
         if (err == HR_OK) {
-            receive_answer(router, &wire, &bytes, now);
+            receive_answer(router, from, &wire, &bytes, now);
         }
     }
     return err;
@@ -156,7 +180,7 @@ void hr_router_receive(struct hr_router *router, uint64_t from, enum hr_peer_mes
                        struct hr_now now)
 {
     enum hr_err err = kind == HR_PEER_MESSAGE_CALL ? receive_calls(router, from, body, now)
-                                                   : receive_answers(router, body, now.steady);
+                                                   : receive_answers(router, from, body, now);
     router->counts.malformed += err != HR_OK;
 }
 

@@ -195,6 +195,9 @@ void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_
  * first to learn where the partition went. */
 void hr_job_defer_for_move(struct hr_router *router, struct hr_job *job, hr_ns now);
 
+/* Finds the counters that the job charges if it is admitted, into router->touches. False: it is no check, or a peek. */
+bool hr_job_find_charges(struct hr_router *router, const struct hr_job *job, struct hr_now now);
+
 /* How long to wait for an owner's answer to this request. `known` may be NULL. */
 hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_decoded_check *known);
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/minmax.h"
+#include "limiter/memory/estimates.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/unit/chaos/sim/faulty_region.h"
 
@@ -118,12 +119,10 @@ static void two_nodes_that_decide_alone_charge_once(void **state)
     assert_both_spent(7);
 }
 
-/* The owner admits a check while the node that was asked is paused. That node wakes after its deadline and asks the
- * standby, which denies. But the owner's answer reaches it first. */
-static void a_late_admission_stays_charged_although_the_standby_denies(void **state)
+/* The owner decides a check while the node that was asked is paused. That node wakes after its deadline and asks the
+ * standby, which decides too. But the owner's answer reaches it first. */
+static void ask_owner_and_standby(void)
 {
-    (void)state;
-    choose_at("firm", 0, 1);
     set_id(1);
     region.nodes[0].drops[1] = KIND(STREAM); /* so the standby lacks the answer */
     region.admitted = 0;
@@ -135,10 +134,42 @@ static void a_late_admission_stays_charged_although_the_standby_denies(void **st
     take_effects(&region.nodes[2]);
     pause_nodes(0);
     run_ms(50);
-    assert_int_equal(region.admitted, 1);
+    assert_int_equal(region.answered, region.asked);
+    assert_false(region.last.degraded);
     region.nodes[0].drops[1] = 0;
     region.params.present &= ~BIT(ID);
+}
+
+static void a_late_admission_stays_charged_although_the_standby_denies(void **state)
+{
+    (void)state;
+    choose_at("firm", 0, 1);
+    ask_owner_and_standby();
+    assert_int_equal(region.admitted, 1);
     assert_remaining(193);
+}
+
+/* Of the first counter in `params`, at its owner. */
+static enum hr_accuracy accuracy_of_usage(void)
+{
+    static struct hr_touches touches;
+    struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(region.nodes[region.owner].sim.core));
+    const struct hr_request request = hr_params_request(&region.params, 0);
+    assert_int_equal(hr_limiter_touches(limiter, &request, &touches), HR_OK);
+    const struct hr_figure figure = {.counter = touches.at[0].counter, .least = HR_LOSS_ANY, .until_s = INT64_MAX};
+    return hr_estimates_accuracy(hr_limiter_estimates(limiter), &figure);
+}
+
+static void a_late_denial_marks_a_quota_that_the_standby_may_have_charged(void **state)
+{
+    (void)state;
+    choose_at("shared", 0, 1);
+    spend(200);
+    assert_int_equal(accuracy_of_usage(), HR_ACCURACY_EXACT);
+    ask_owner_and_standby();
+    assert_int_equal(region.admitted, 0);
+    run_ms(4000);
+    assert_int_equal(accuracy_of_usage(), HR_ACCURACY_BRIEF);
 }
 
 /* A call's number selects its worker. */
@@ -659,6 +690,7 @@ int main(void)
         TEST(a_second_admission_is_undone_at_every_owner),
         TEST(two_nodes_that_decide_alone_charge_once),
         TEST(a_late_admission_stays_charged_although_the_standby_denies),
+        TEST(a_late_denial_marks_a_quota_that_the_standby_may_have_charged),
         TEST(a_check_during_a_hang_of_the_store_leaves_no_claim_open),
         TEST(a_retry_during_a_hang_of_the_store_is_charged_once),
         TEST(a_claim_ends_if_its_answer_is_gone),
