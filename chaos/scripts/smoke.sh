@@ -659,6 +659,14 @@ printf '%s\n' "6840 451 cut-one-way ap-3 sa" "6847 112 delay us all 1731" "7694 
     "12919 170 pause us-1" "13090 298 pause us-1" >"$folder/schedule"
 "$chaos" sim --seed 216024206609277 --regions 5 --nodes 3 --lasts 60s --rps 300 --keys 1 --flush 10ms --workers 2 \
     --route 100 --clocks right --schedule "$folder/schedule"
+# One check waits long for the standby, and must not preallocate for each time that it asks.
+printf '%s\n' "5841 14159 cut-one-way eu all" "14209 5791 crash eu-3" >"$folder/schedule"
+"$chaos" sim --seed 216024206609252 --regions 1 --nodes 4 --lasts 30s --rps 300 --keys 1000 --flush 10ms --workers 1 \
+    --route 50 --clocks wrong --limits chaos/defects/reserved.yaml --ids --schedule "$folder/schedule"
+# The same for a check that waits while a new region is formed.
+echo "17447 12553 crash eu" >"$folder/schedule"
+"$chaos" sim --seed 216024206609273 --regions 1 --nodes 3 --lasts 40s --rps 300 --keys 1000 --flush 100ms --workers 3 \
+    --route 50 --clocks right --limits chaos/defects/reserved.yaml --ids --schedule "$folder/schedule"
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

@@ -91,7 +91,20 @@ static bool end_unused_debt(struct hr_reserve *reserve, hr_ns now)
     return ends;
 }
 
-bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost)
+static void add_awaited(struct hr_reserve_pool *pool, struct hr_reserve *reserve, uint64_t cost, hr_ns now)
+{
+    if (now != pool->round_at) {
+        pool->round_at = now;
+        pool->round++;
+    }
+    if (reserve->round != pool->round) {
+        reserve->round = pool->round;
+        reserve->awaited = 0;
+    }
+    reserve->awaited = hr_min(UINT64_MAX / 2, reserve->awaited + cost);
+}
+
+bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost, hr_ns now)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
     if (cost <= reserve->left || hr_defect(MARK_EARLY)) {
@@ -101,9 +114,7 @@ bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t co
         reserve->cost = cost;
     }
     reserve->ran_dry |= reserve->is_wanted || reserve->asked > 0;
-    /* waiting requests ask again after each batch, so the sum starts again then */
-    reserve->awaited = hr_min(UINT64_MAX / 2, (reserve->batch == pool->batch ? reserve->awaited : 0) + cost);
-    reserve->batch = pool->batch;
+    add_awaited(pool, reserve, cost, now);
     pool->is_urgent = true;
     request_raise(pool, index);
     return false;
@@ -229,6 +240,9 @@ uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t
     hr_assert(reserve->asked == 0);
     (void)end_unused_debt(reserve, now);
     reserve->chunk = next_chunk(reserve, capacity, now);
+    if (reserve->awaited > 0) { /* the largest request may have asked in an earlier round */
+        reserve->awaited = hr_max(reserve->awaited, reserve->cost);
+    }
     uint64_t most = hr_max(busy_chunk(capacity), idle_chunk(reserve, capacity) + reserve->cost);
     uint64_t wanted = hr_min(reserve->chunk + reserve->awaited, most);
     reserve->asked = wanted > reserve->left ? wanted - reserve->left : 1;
@@ -270,7 +284,7 @@ void hr_reserve_finish_raises(struct hr_reserve_pool *pool, bool is_stored, hr_n
 {
     uint32_t index = pool->asked_head;
     pool->asked_head = 0;
-    pool->batch++;
+    pool->round++;
     while (index != 0) {
         uint32_t next = pool->reserves[index].next;
         hr_assert(pool->reserves[index].asked > 0);

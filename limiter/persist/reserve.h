@@ -53,7 +53,7 @@ struct hr_reserve {
     uint64_t asked;   /* units that the raise in flight adds; 0: none is in flight */
     uint64_t chunk;   /* the units to have after the next raise */
     uint64_t cost;    /* of the last request, or of the largest that waits for a raise */
-    uint64_t awaited; /* the sum of the costs that wait for the next raise */
+    uint64_t awaited; /* the sum of the costs that were not covered in `round` */
     int64_t period;   /* of a quota: the last in which the units may be spent */
     hr_ns raised_at;  /* when the last raise started; after its commit, the time of the commit */
     bool is_wanted;   /* a raise is needed */
@@ -62,7 +62,7 @@ struct hr_reserve {
     bool is_void;   /* discard the units of the raise in flight */
     bool is_copy;   /* the owner may spend `left` without replicating it, so it is charged on takeover */
     bool may_owe;   /* the units may be spent beyond the limit */
-    uint8_t batch;  /* the pool's `batch` when `awaited` last grew */
+    uint8_t round;  /* the pool's `round` when `awaited` last grew */
     uint8_t used_s; /* the steady second in which units were last spent or stored; it wraps */
     uint16_t account;
     uint16_t owed_s; /* the steady second in which a request last needed `may_owe`; it wraps */
@@ -77,7 +77,8 @@ struct hr_reserve_pool {
     uint32_t wanted_head, wanted_tail;
     uint32_t asked_head; /* the list of raises in flight */
     uint32_t *held;      /* by account (memory/budget.h) */
-    uint8_t batch;       /* counts the completed batches, and wraps */
+    hr_ns round_at;      /* the time of the current round */
+    uint8_t round;       /* counts the rounds in which waiting requests have asked, and wraps */
     bool is_urgent;      /* a queued raise is urgent, usually because a request waits for it */
     bool has_ended;      /* the node is stopping: units that were raised now would stay charged */
 };
@@ -120,8 +121,12 @@ void hr_reserve_set_period(struct hr_reserve_pool *pool, uint32_t index, int64_t
  * units, including those in flight, because their record does not allow debt. */
 void hr_reserve_allow_debt(struct hr_reserve_pool *pool, uint32_t index, hr_ns now);
 
-/* True if cost is reserved. Otherwise requests a raise that covers it. */
-bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost);
+/* True if cost is reserved. Otherwise requests a raise that covers it.
+ *
+ * A waiting request may ask any number of times, and must count once. So only the costs of one round add up: those that
+ * ask with the same `now`, and with no completed batch in between. After a batch all waiting requests ask in one round.
+ */
+bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost, hr_ns now);
 
 /* Spends cost, and requests a raise if few units are left. The cost may be uncovered only if the limit's durability has
  * changed since the units were reserved; the reserve is then voided. */

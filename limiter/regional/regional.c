@@ -51,7 +51,7 @@ HR_APART enum hr_err hr_regional_reserve_all(struct hr_limiter *limiter, const s
         if (hr_algorithm_can_owe(rule->algorithm) && !hr_state_fits(touched->state, rule, touched->cost, &context)) {
             hr_reserve_allow_debt(&limiter->reserves, touched->cell->reserve, limiter->now.steady);
         }
-        if (!hr_reserve_covers(&limiter->reserves, touched->cell->reserve, touched->cost)) {
+        if (!hr_reserve_covers(&limiter->reserves, touched->cell->reserve, touched->cost, limiter->now.steady)) {
             err = HR_E_PENDING;
         }
     }

@@ -172,6 +172,29 @@ static void a_late_denial_marks_a_quota_that_the_standby_may_have_charged(void *
     assert_int_equal(accuracy_of_usage(), HR_ACCURACY_BRIEF);
 }
 
+/* Its hold is tried again every millisecond. The chunk of `stored` is 2, and may be 26 for a busy key. */
+static void one_check_that_waits_long_for_the_store_preallocates_little(void **state)
+{
+    (void)state;
+    region.admitted = 0;
+    choose_at("stored", 0, 2);
+    region.nodes[0].disk.state.is_hung = true;
+    send_requests(0, 1, 1); /* its batch keeps the next from the store */
+    run_ms(1);
+    choose_at("second", 2, 1);
+    const struct hr_attribute second = region.params.attributes[0];
+    choose_at("stored", 0, 1);
+    region.params.attributes[region.params.attribute_count++] = second;
+    send_requests(2, 1, 1);
+    run_ms(30);
+    region.nodes[0].disk.state.is_hung = false;
+    run_ms(200);
+    assert_int_equal(region.admitted, 2);
+    crash(0);
+    choose_at("stored", 0, 1);
+    assert_remaining(200 - 1 - 2);
+}
+
 /* A call's number selects its worker. */
 static void use_first_worker(void)
 {
@@ -691,6 +714,7 @@ int main(void)
         TEST(two_nodes_that_decide_alone_charge_once),
         TEST(a_late_admission_stays_charged_although_the_standby_denies),
         TEST(a_late_denial_marks_a_quota_that_the_standby_may_have_charged),
+        TEST(one_check_that_waits_long_for_the_store_preallocates_little),
         TEST(a_check_during_a_hang_of_the_store_leaves_no_claim_open),
         TEST(a_retry_during_a_hang_of_the_store_is_charged_once),
         TEST(a_claim_ends_if_its_answer_is_gone),

@@ -47,13 +47,37 @@ static void what_is_wanted_comes_out_once_and_in_order(void **state)
     struct rig rig;
     open_rig(&rig);
     uint32_t second = hr_reserve_new(&rig.pool, (struct hr_id128){2, 0});
-    assert_false(hr_reserve_covers(&rig.pool, second, 5));
-    assert_false(hr_reserve_covers(&rig.pool, rig.index, 5));
-    assert_false(hr_reserve_covers(&rig.pool, second, 7));
+    assert_false(hr_reserve_covers(&rig.pool, second, 5, 0));
+    assert_false(hr_reserve_covers(&rig.pool, rig.index, 5, 0));
+    assert_false(hr_reserve_covers(&rig.pool, second, 7, 0));
     assert_int_equal(hr_reserve_next_wanted(&rig.pool), second);
     assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
     assert_int_equal(hr_reserve_next_wanted(&rig.pool), 0);
     assert_int_equal(hr_reserve_raise(&rig.pool, second, CAPACITY, HR_NS_PER_S), 5 + 7 + 7 * HR_RESERVE_CHUNK_REQUESTS);
+}
+
+static void a_request_that_asks_again_counts_once(void **state)
+{
+    (void)state;
+    struct rig rig;
+    open_rig(&rig);
+    for (hr_ns now = 0; now < 500 * HR_NS_PER_MS; now += HR_NS_PER_MS) {
+        assert_false(hr_reserve_covers(&rig.pool, rig.index, 2, now));
+        assert_false(hr_reserve_covers(&rig.pool, rig.index, 3, now));
+    }
+    assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
+    assert_int_equal(hr_reserve_raise(&rig.pool, rig.index, 1000, 10 * HR_NS_PER_S), 2 + 3 + 1000 / 100);
+}
+
+static void a_raise_covers_the_largest_request_of_an_earlier_round(void **state)
+{
+    (void)state;
+    struct rig rig;
+    open_rig(&rig);
+    assert_false(hr_reserve_covers(&rig.pool, rig.index, 500, 1));
+    assert_false(hr_reserve_covers(&rig.pool, rig.index, 1, 2));
+    assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
+    assert_int_equal(hr_reserve_raise(&rig.pool, rig.index, 1000, 10 * HR_NS_PER_S), 500 + 1000 / 100);
 }
 
 static void a_raise_that_fails_adds_nothing_and_is_wanted_again(void **state)
@@ -61,11 +85,11 @@ static void a_raise_that_fails_adds_nothing_and_is_wanted_again(void **state)
     (void)state;
     struct rig rig;
     open_rig(&rig);
-    assert_false(hr_reserve_covers(&rig.pool, rig.index, 5));
+    assert_false(hr_reserve_covers(&rig.pool, rig.index, 5, 0));
     assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
     (void)hr_reserve_raise(&rig.pool, rig.index, CAPACITY, HR_NS_PER_S);
     hr_reserve_finish_raises(&rig.pool, false, HR_NS_PER_S);
-    assert_false(hr_reserve_covers(&rig.pool, rig.index, 1));
+    assert_false(hr_reserve_covers(&rig.pool, rig.index, 1, 0));
     assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
 }
 
@@ -74,7 +98,7 @@ static void raises_that_fail_or_are_voided_do_not_grow_the_chunk(void **state)
     (void)state;
     struct rig rig;
     open_rig(&rig);
-    assert_false(hr_reserve_covers(&rig.pool, rig.index, 1));
+    assert_false(hr_reserve_covers(&rig.pool, rig.index, 1, 0));
     for (hr_ns now = HR_NS_PER_S; now < 2 * HR_NS_PER_S; now += 10 * HR_NS_PER_MS) {
         assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
         assert_in_range(hr_reserve_raise(&rig.pool, rig.index, CAPACITY, now), 1, 1 + HR_RESERVE_CHUNK_REQUESTS);
@@ -97,10 +121,10 @@ static void who_comes_during_a_raise_asks_for_another_only_if_it_lacks_units(voi
     for (size_t i = 0; i < sizeof(during) / sizeof(during[0]); i++) {
         struct rig rig;
         open_rig(&rig);
-        assert_false(hr_reserve_covers(&rig.pool, rig.index, 5));
+        assert_false(hr_reserve_covers(&rig.pool, rig.index, 5, 0));
         assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
         (void)hr_reserve_raise(&rig.pool, rig.index, CAPACITY, HR_NS_PER_S);
-        assert_false(hr_reserve_covers(&rig.pool, rig.index, during[i].cost));
+        assert_false(hr_reserve_covers(&rig.pool, rig.index, during[i].cost, 0));
         hr_reserve_finish_raises(&rig.pool, true, HR_NS_PER_S);
         assert_int_equal(rig.reserves[rig.index].left, 5 + 5 * HR_RESERVE_CHUNK_REQUESTS);
         assert_int_equal(hr_reserve_next_wanted(&rig.pool), during[i].is_wanted ? rig.index : 0);
@@ -147,7 +171,7 @@ static void spend_evenly(uint64_t per_ms, hr_ns commit_ns, uint64_t *ret_ahead_m
             hr_reserve_finish_raises(&rig.pool, true, now);
             stored_at = 0;
         }
-        if (hr_reserve_covers(&rig.pool, rig.index, per_ms)) {
+        if (hr_reserve_covers(&rig.pool, rig.index, per_ms, 0)) {
             hr_reserve_take(&rig.pool, rig.index, per_ms, now);
         } else {
             ++*ret_waits;
@@ -196,7 +220,7 @@ static void a_chunk_that_runs_dry_behind_other_batches_grows(void **state)
     open_rig(&rig);
     for (hr_ns ms = 0; ms < 10000; ms++) {
         hr_ns now = 10 * HR_NS_PER_S + ms * HR_NS_PER_MS;
-        if (hr_reserve_covers(&rig.pool, rig.index, 1)) {
+        if (hr_reserve_covers(&rig.pool, rig.index, 1, 0)) {
             hr_reserve_take(&rig.pool, rig.index, 1, now);
         } else {
             assert_in_range(ms, 0, 5000);
@@ -225,7 +249,7 @@ static void no_schedule_spends_beyond_the_stored_record(void **state)
         for (int step = 0; step < 2000; step++) {
             uint64_t cost = 1 + hr_rng_below(&rng, 20);
             now += (hr_ns)hr_rng_below(&rng, 200) * HR_NS_PER_MS;
-            if (hr_reserve_covers(&rig.pool, rig.index, cost)) {
+            if (hr_reserve_covers(&rig.pool, rig.index, cost, 0)) {
                 hr_reserve_take(&rig.pool, rig.index, cost, now);
                 spent += cost;
             }
@@ -266,7 +290,7 @@ static void no_schedule_keeps_more_than_a_chunk_ahead(void **state)
             uint64_t cost = 1 + hr_rng_below(&rng, 1 + capacity / 50);
             now += (hr_ns)(hr_rng_next(&rng) >> hr_rng_below(&rng, 30)) % (HR_NS_PER_S / 4);
             largest = hr_max(largest, cost);
-            if (hr_reserve_covers(&rig.pool, rig.index, cost)) {
+            if (hr_reserve_covers(&rig.pool, rig.index, cost, 0)) {
                 hr_reserve_take(&rig.pool, rig.index, cost, now);
             }
             uint64_t waiting = reserve->awaited > 0 ? reserve->cost : 0;
@@ -299,7 +323,7 @@ static void a_rare_request_has_the_store_written_to_once_in_many(void **state)
         open_rig(&rig);
         uint32_t raises = 0, waits = 0;
         for (int64_t k = 1; k <= 640; k++) {
-            waits += !hr_reserve_covers(&rig.pool, rig.index, rows[i].cost);
+            waits += !hr_reserve_covers(&rig.pool, rig.index, rows[i].cost, 0);
             for (int pass = 0; pass < 2; pass++) { /* before the request, where it had to wait; and behind it */
                 if (hr_reserve_next_wanted(&rig.pool) != 0) {
                     (void)hr_reserve_raise(&rig.pool, rig.index, rows[i].capacity, k * 10 * HR_NS_PER_S);
@@ -323,16 +347,16 @@ static void a_first_debt_waits_for_one_more_raise(void **state)
     (void)state;
     struct rig rig;
     open_rig(&rig);
-    assert_false(hr_reserve_covers(&rig.pool, rig.index, 5));
+    assert_false(hr_reserve_covers(&rig.pool, rig.index, 5, 0));
     for (hr_ns now = HR_NS_PER_S; now <= 2 * HR_NS_PER_S; now += HR_NS_PER_S) {
         assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
         (void)hr_reserve_raise(&rig.pool, rig.index, CAPACITY, now);
         hr_reserve_allow_debt(&rig.pool, rig.index, now);
-        assert_false(hr_reserve_covers(&rig.pool, rig.index, 1));
+        assert_false(hr_reserve_covers(&rig.pool, rig.index, 1, 0));
         hr_reserve_finish_raises(&rig.pool, true, now);
     }
     hr_reserve_allow_debt(&rig.pool, rig.index, 2 * HR_NS_PER_S);
-    assert_true(hr_reserve_covers(&rig.pool, rig.index, 5));
+    assert_true(hr_reserve_covers(&rig.pool, rig.index, 5, 0));
 }
 
 int main(void)
@@ -340,6 +364,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reserves_run_out_and_come_back),
         cmocka_unit_test(what_is_wanted_comes_out_once_and_in_order),
+        cmocka_unit_test(a_request_that_asks_again_counts_once),
+        cmocka_unit_test(a_raise_covers_the_largest_request_of_an_earlier_round),
         cmocka_unit_test(a_raise_that_fails_adds_nothing_and_is_wanted_again),
         cmocka_unit_test(raises_that_fail_or_are_voided_do_not_grow_the_chunk),
         cmocka_unit_test(who_comes_during_a_raise_asks_for_another_only_if_it_lacks_units),
