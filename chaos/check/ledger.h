@@ -104,7 +104,7 @@ struct hr_ledger_condition {
     bool may_overflow;   /* a table of late charges is so full that it may refuse the claim on an id */
     bool may_be_apart;   /* a region may be silent, so that the others presume usage for it */
     bool is_stopped;     /* all nodes of a cluster's region are down or leaving, so nobody takes over */
-    bool has_loss_cause; /* memory is short, the regions change, or a node has ended on a failing disk */
+    bool has_loss_cause; /* any but a wiped or restored store, which `marks` tell of */
     struct hr_ledger_marks marks;
     hr_ns safe_until; /* all that was spent before is on disks and at standbys; 0: no news */
     /* All that was spent before is on a good disk, although one node's disk refuses writes; 0: no news */

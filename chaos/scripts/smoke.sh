@@ -667,6 +667,30 @@ printf '%s\n' "5841 14159 cut-one-way eu all" "14209 5791 crash eu-3" >"$folder/
 echo "17447 12553 crash eu" >"$folder/schedule"
 "$chaos" sim --seed 216024206609273 --regions 1 --nodes 3 --lasts 40s --rps 300 --keys 1000 --flush 100ms --workers 3 \
     --route 50 --clocks right --limits chaos/defects/reserved.yaml --ids --schedule "$folder/schedule"
+# A node crashes before its slow disk has recorded the run, so its store looks outdated.
+printf '%s\n' "24272 5910 disk-slow eu 2957" "24837 153 crash eu-2" "30666 404 crash eu-2" >"$folder/schedule"
+"$chaos" sim --seed 216024206609153 --regions 1 --nodes 2 --lasts 60s --rps 1000 --keys 10 --flush 10ms --workers 3 \
+    --route 0 --clocks wrong --layout single-owner --limits chaos/defects/fallback.yaml --schedule "$folder/schedule"
+# The same for a node that has only just been heard again.
+printf '%s\n' "9428 38202 swizzle us-3" "12539 17386 crash us-3" "17267 32733 disk-slow us 2519" "49543 457 crash us" \
+    >"$folder/schedule"
+"$chaos" sim --seed 216024206609214 --regions 2 --nodes 3 --lasts 60s --rps 30 --keys 1 --flush 1000ms --workers 1 \
+    --route 0 --clocks wrong --layout single-owner --schedule "$folder/schedule"
+# A returning owner's merge stalls: the new owner's disk is slow, it hangs, or its links are slow.
+printf '%s\n' "6621 1256 clog eu-4 eu" "7436 32564 disk-slow eu-2 2982" >"$folder/schedule"
+"$chaos" sim --seed 216024206609491 --regions 1 --nodes 4 --lasts 50s --rps 3000 --keys 100 --flush 10ms --workers 3 \
+    --route 100 --clocks wrong --limits chaos/defects/hot.yaml --schedule "$folder/schedule"
+printf '%s\n' "10348 15528 swizzle us-1" "12642 37358 disk-hang us-2" >"$folder/schedule"
+"$chaos" sim --seed 59109558741001 --regions 2 --nodes 3 --lasts 60s --rps 300 --flush 10ms --workers 1 --route 0 \
+    --clocks right --limits docs/examples/global/limits.yaml --workload fitted --schedule "$folder/schedule"
+printf '%s\n' "16804 2338 cut eu eu" "19445 11827 swizzle eu-3" "21700 8651 swizzle eu-1" \
+    "24027 55973 delay eu-2 eu 1048" >"$folder/schedule"
+"$chaos" sim --seed 59109558741099 --regions 1 --nodes 5 --lasts 90s --rps 400 --keys 10 --flush 100ms --workers 3 \
+    --route 0 --clocks wrong --limits chaos/defects/fallback.yaml --schedule "$folder/schedule"
+# The clocks step by hours while a node is away, so it is given up.
+printf '%s\n' "225145 9942 pause eu-1" "226843 9293 step-wall eu 6406602" "231961 108 stop eu" >"$folder/schedule"
+"$chaos" sim --seed 59109558741095 --regions 1 --nodes 3 --lasts 300s --rps 10 --keys 100 --flush 100ms --workers 2 \
+    --route 0 --clocks right --policy --schedule "$folder/schedule"
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

@@ -350,6 +350,7 @@ void hr_sim_start(struct hr_sim *sim, uint32_t node)
         return;
     }
     hr_sim_restore_overrides(sim, node);
+    hr_sim_ledger_begin_boot(sim, node);
     member->is_committing = member->has_crashed_store = member->has_announced = false;
     member->started_at = sim->at;
     member->whole_from = 0;

@@ -4,6 +4,7 @@
 
 #include "base/minmax.h"
 #include "chaos/sim/sim_state.h"
+#include "limiter/memory/estimates.h"
 #include "region/view/succession.h"
 
 #define CLOCK_REMEMBERED_NS (5 * HR_NS_PER_S) /* region/ownership/clocks.c, and the time between two looks */
@@ -11,6 +12,10 @@
 #define RECOVERS_NS (12 * HR_NS_PER_S) /* as long as loose.h allows for an outage */
 
 #define COPIED_NS (500 * HR_NS_PER_MS) /* beyond two flushes: the pause after a failed write, and a heartbeat */
+
+#define WATCHED_AGAIN_NS HR_NS_PER_S /* at the latest */
+
+#define GIVEN_UP_S 3600 /* an absent node is, after this time (docs/internals/bounds.md#usage) */
 
 /* A lower number changes no count. */
 static bool may_lack(void *user, const struct hr_bounds_query *query, const struct hr_limit *limit)
@@ -153,11 +158,34 @@ void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node)
     }
 }
 
+static const struct hr_estimates *estimates_of(const struct hr_sim_member *member)
+{
+    return hr_limiter_estimates(hr_shard_limiter(hr_core_shard(member->node.core)));
+}
+
+static uint32_t last_boot_of(const struct hr_sim_member *member)
+{
+    const struct hr_estimates *estimates = estimates_of(member);
+    return hr_estimates_last_boot(estimates, estimates->member);
+}
+
+/* A store that has not recorded the run before a crash looks like an older copy of itself, and counts as lost. */
+void hr_sim_ledger_begin_boot(struct hr_sim *sim, uint32_t node)
+{
+    const struct hr_sim_member *member = &sim->members[node];
+    if (sim->ledger.book != NULL && sim->bounds != NULL && member->has_crashed) {
+        const uint32_t stored = last_boot_of(member);
+        sim->ledger.conditions[member->region].has_loss_cause |=
+            stored != 0 && stored < sim->ledger.maps[node].last_boot;
+    }
+}
+
 void hr_sim_ledger_end_boot(struct hr_sim *sim, uint32_t node)
 {
     if (sim->ledger.book == NULL) {
         return;
     }
+    sim->ledger.maps[node].last_boot = last_boot_of(&sim->members[node]);
     const struct hr_ownership *ownership = hr_core_ownership(sim->members[node].node.core);
     const struct hr_partition_map *map = hr_ownership_map(ownership);
     const struct hr_sim_node *own = &sim->members[node].node;
@@ -266,6 +294,40 @@ static bool causes_loss(enum hr_sim_fault_kind strike)
     return strike == HR_STRIKE_SHORT_MEMORY || strike == HR_STRIKE_RETIRE || strike == HR_STRIKE_LOSE_REGION;
 }
 
+static bool may_stall_merges(enum hr_sim_fault_kind strike)
+{
+    return hr_sim_trouble_of(strike) == HR_LEDGER_DELAYS || strike == HR_STRIKE_DISK_SLOW ||
+           strike == HR_STRIKE_DISK_FAIL || strike == HR_STRIKE_DISK_FULL || strike == HR_STRIKE_DISK_HANG;
+}
+
+/* True if a returning owner of the region gives up waiting for its merge before the next look. */
+static bool has_stalled_merge(const struct hr_sim *sim, uint32_t region)
+{
+    const uint32_t nodes = sim->options->shape.nodes;
+    bool has = false;
+    for (uint32_t i = region * nodes; i < (region + 1) * nodes && sim->bounds != NULL; i++) {
+        const struct hr_sim_member *member = &sim->members[i];
+        if (hr_sim_node_is_up(&member->node)) {
+            const hr_ns next_look = hr_sim_now(sim, member).steady + WATCHED_AGAIN_NS;
+            has |= hr_ownership_counts(hr_core_ownership(member->node.core), next_look).is_merge_stalled;
+        }
+    }
+    return has;
+}
+
+/* True if this node may give up an absent one before the next look. Stepped clocks count if they are a majority. */
+static bool has_overdue_absence(const struct hr_sim *sim, const struct hr_sim_member *member,
+                                const struct hr_ledger_clocks *clocks)
+{
+    const hr_ns wall_ns = hr_sim_now(sim, member).wall.ns - (clocks->has_stepped_majority ? 0 : member->stepped_ns);
+    struct hr_absence absence;
+    bool has = false;
+    for (uint32_t cursor = 0; hr_estimates_next_absence(estimates_of(member), &cursor, &absence);) {
+        has |= (wall_ns + WATCHED_AGAIN_NS) / HR_NS_PER_S - absence.state.at_s > GIVEN_UP_S;
+    }
+    return has;
+}
+
 static void worsen(struct hr_ledger_condition *condition, enum hr_ledger_trouble trouble)
 {
     if (trouble > condition->trouble) {
@@ -311,6 +373,7 @@ static void watch_region(struct hr_sim *sim, uint32_t region)
             worsen(own, hr_sim_trouble_of(fault->strike));
             is_struck |= hr_sim_trouble_of(fault->strike) != HR_LEDGER_CALM;
             own->holds_messages |= holds_messages(fault->strike);
+            own->has_loss_cause |= may_stall_merges(fault->strike) && has_stalled_merge(sim, region);
         }
         worsen(all, hr_sim_trouble_of(fault->strike));
         own->has_loss_cause |= causes_loss(fault->strike);
@@ -427,6 +490,11 @@ static void watch_clocks(struct hr_sim *sim)
         clocks.has_stepped_majority |= may_lose_time(sim, region);
     }
     hr_ledger_set_clocks(sim->ledger.book, &clocks, sim->at);
+    for (const struct hr_sim_member *member = sim->members; member < sim->members + sim->node_count; member++) {
+        if (sim->bounds != NULL && hr_sim_node_is_up(&member->node) && has_overdue_absence(sim, member, &clocks)) {
+            sim->ledger.conditions[member->region].has_loss_cause = true;
+        }
+    }
 }
 
 void hr_sim_ledger_watch(struct hr_sim *sim)

@@ -213,6 +213,7 @@ struct hr_sim_ledger {
     } * transits;          /* of each region */
     struct hr_sim_map {
         uint64_t cluster_id; /* the last one that the node had */
+        uint32_t last_boot;  /* of its last run that the region may know of, as of that run's end */
         bool is_wiped;
     } * maps;           /* of each node */
     bool *was_asked;    /* of each shape */
@@ -390,9 +391,10 @@ HR_MUST enum hr_err hr_sim_ledger_init(struct hr_sim *sim);
 void hr_sim_ledger_deinit(struct hr_sim *sim);
 enum hr_ledger_trouble hr_sim_trouble_of(enum hr_sim_fault_kind strike);
 void hr_sim_ledger_watch(struct hr_sim *sim);
-void hr_sim_ledger_end_boot(struct hr_sim *sim, uint32_t node); /* just before it stops or crashes */
-void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node);     /* just before its store is wiped */
-bool hr_sim_has_only_stops(const struct hr_sim *sim);           /* nothing worse has happened anywhere lately */
+void hr_sim_ledger_begin_boot(struct hr_sim *sim, uint32_t node); /* just after it has read its store */
+void hr_sim_ledger_end_boot(struct hr_sim *sim, uint32_t node);   /* just before it stops or crashes */
+void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node);       /* just before its store is wiped */
+bool hr_sim_has_only_stops(const struct hr_sim *sim);             /* nothing worse has happened anywhere lately */
 struct hr_ledger_finding hr_sim_ledger_note(struct hr_sim *sim, enum hr_loose_event event,
                                             const struct hr_bounds_query *query);
 void hr_sim_ledger_release(struct hr_sim *sim, enum hr_loose_event event, const struct hr_sim_query *ask);

@@ -15,6 +15,7 @@ struct result {
     struct hr_sim_counts counts;
     struct hr_sim_net_counts net;
     struct hr_comparison faults; /* the decisions while they last */
+    struct hr_bill_tally usage;
 };
 
 /* One region of three nodes, for 50 s. */
@@ -38,7 +39,7 @@ static struct result run_seed(uint64_t seed, const char *limits_text, const char
     if (outcome.first != HR_CHECK_COUNT) {
         fail_msg("%s: %s", schedule_text, outcome.verdicts[outcome.first].first);
     }
-    const struct result result = {outcome.counts, outcome.net, outcome.central.all[HR_PHASE_FAULTS]};
+    const struct result result = {outcome.counts, outcome.net, outcome.central.all[HR_PHASE_FAULTS], outcome.usage};
     hr_sim_outcome_deinit(&outcome);
     hr_schedule_deinit(&schedule);
     hr_limits_file_free(limits);
@@ -137,6 +138,35 @@ static void a_recovered_survivor_decides_before_the_new_nodes_start(void **state
     assert_true(run_seed(2, ROOMY, "5s 43s wipe-majority eu").counts.degraded < waits.counts.degraded * 2 / 3);
 }
 
+/* A run fails if a figure is a `loss` without a cause. */
+static uint64_t figures_lost(const char *schedule_text)
+{
+    return run(ROOMY, schedule_text).usage.classes[HR_ACCURACY_LOSS].figures;
+}
+
+static void a_crash_before_the_store_has_recorded_the_run_is_a_loss(void **state)
+{
+    (void)state;
+    assert_int_equal(figures_lost("16s 200ms crash eu-2\n18s 200ms crash eu-2"), 0);
+    assert_true(figures_lost("15s 10s disk-slow eu-2 3000\n16s 200ms crash eu-2\n18s 200ms crash eu-2") > 0);
+}
+
+static void a_merge_that_stalls_is_a_loss(void **state)
+{
+    (void)state;
+    assert_int_equal(figures_lost("10s 5s cut eu-1 eu\n13s 4s disk-hang eu-2"), 0);
+    assert_true(figures_lost("10s 5s cut eu-1 eu\n13s 20s disk-hang eu-2") > 0);
+}
+
+/* The other nodes restart, so that none remembers it. */
+static void a_node_that_is_away_for_an_hour_by_the_clocks_is_a_loss(void **state)
+{
+    (void)state;
+    assert_int_equal(figures_lost("15s 10s pause eu-1\n22s 100ms stop eu-2\n22s 100ms stop eu-3"), 0);
+    assert_true(
+        figures_lost("15s 10s pause eu-1\n17s 10s step-wall eu 7200000\n22s 100ms stop eu-2\n22s 100ms stop eu-3") > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -149,6 +179,9 @@ int main(void)
         cmocka_unit_test(only_a_restarted_node_decides_by_a_wrong_limits_file),
         cmocka_unit_test(a_lost_majority_forgets_counts_only_without_its_disks),
         cmocka_unit_test(a_recovered_survivor_decides_before_the_new_nodes_start),
+        cmocka_unit_test(a_crash_before_the_store_has_recorded_the_run_is_a_loss),
+        cmocka_unit_test(a_merge_that_stalls_is_a_loss),
+        cmocka_unit_test(a_node_that_is_away_for_an_hour_by_the_clocks_is_a_loss),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
