@@ -66,11 +66,17 @@ export function headroom({ caseSensitive = false, strict = false, ...options }: 
     middleware
       .admit(exchange, routes)
       .then((verdict) => {
-        if (verdict.action === "drop" || response.headersSent) return false;
-        for (const [name, value] of Object.entries(verdict.headers)) response.setHeader(name, value);
-        if (verdict.action === "refuse") response.status(verdict.status).end(verdict.body);
-        else if (verdict.decision) exchange.request.headroom = verdict.decision;
-        return verdict.action === "pass";
+        if (verdict.action === "drop" || response.writableEnded) return false;
+        if (!response.headersSent) {
+          for (const [name, value] of Object.entries(verdict.headers)) response.setHeader(name, value);
+        }
+        if (verdict.action === "pass") {
+          if (verdict.decision) exchange.request.headroom = verdict.decision;
+          return true;
+        }
+        if (response.headersSent) response.destroy(); // A stream of events may have begun.
+        else response.status(verdict.status).end(verdict.body);
+        return false;
       })
       .then((passes) => {
         if (passes) next();
@@ -82,7 +88,7 @@ export function headroom({ caseSensitive = false, strict = false, ...options }: 
     response.once("finish", () => {
       if (visitOf(request).isChecked || !isServed(request, response.statusCode)) return;
       if (ahead.length > 0 || hasLeftExempt?.(request.route, pathOf(request.url))) {
-        warn(request, "was left unchecked for limiter.exempt, but something that is for other paths too has served it");
+        warn(request, "was left unchecked for limiter.exempt, but something else than what that stands for has served it");
       }
     });
   };
@@ -106,7 +112,7 @@ export function headroom({ caseSensitive = false, strict = false, ...options }: 
     } else {
       void middleware.defer(exchange, response, CURE).then((deferral) => {
         visit.deferral = deferral;
-        if (!response.headersSent) next();
+        if (!response.writableEnded) next();
       });
     }
   };

@@ -26,7 +26,8 @@ export interface FastifyOptions extends MiddlewareOptions<FastifyRequest> {
 const LAST = Symbol("headroom.last");
 
 const CURE = 'Register the plugin before the hook that answers, with hook: "preHandler" if identify needs the user.';
-const CURE_OF_SERVING = "Register the plugin with an earlier hook than the one that serves requests, and before it.";
+const CURE_OF_EARLY_ANSWER = "Register a limiter by address first, with the default hook.";
+const CURE_OF_ORDER = "Await the plugin's registration, or add the routes in a plugin after it.";
 
 /** The replies whose work is over when their async handler has returned. */
 let watched: WeakSet<FastifyReply> | undefined;
@@ -70,8 +71,9 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
 
   const admit = async (request: FastifyRequest, reply: FastifyReply, route?: Route<FastifyRequest>): Promise<boolean> => {
     const verdict = await middleware.admit(exchangeOf(request, reply), route && [requireRoute(route)]);
-    if (reply.sent || reply.raw.headersSent) return false;
+    if (reply.sent) return false;
     if (verdict.action === "drop") reply.hijack();
+    else if (verdict.action === "refuse" && reply.raw.headersSent) reply.hijack().raw.destroy();
     else if (verdict.action === "refuse") reply.code(verdict.status).headers(verdict.headers).send(verdict.body);
     else if (verdict.decision) reply.headers(verdict.headers).request.headroom = verdict.decision;
     if (verdict.action === "pass" && verdict.decision?.limits.some(({ lease }) => lease)) destroyAfterHandler(reply);
@@ -84,7 +86,6 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
   const hooked = new WeakSet<Route<FastifyRequest>>();
 
   const check = (request: FastifyRequest, reply: FastifyReply, done: () => void, route?: Route<FastifyRequest>) => {
-    if (reply.raw.headersSent) return;
     arrived.get(request)?.cancel();
     admit(request, reply, route).then((passes) => {
       if (passes) done();
@@ -93,6 +94,13 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
 
   const routeOf = (request: FastifyRequest) =>
     Reflect.get(request.server, LAST) === middleware ? request.routeOptions.config.headroom : undefined;
+
+  /** Without a declaration, an early answer is left to a limiter by address, if there is one. */
+  const checksEarlyAnswer = (request: FastifyRequest, route: Route<FastifyRequest> | false | undefined) => {
+    if (route === false) return false;
+    if (route) return hook !== "onRequest" || hooked.has(route);
+    return hook !== "onRequest" && !middleware.isBehindOtherLimit(request.raw);
+  };
 
   if (!app.hasRequestDecorator("headroom")) app.decorateRequest("headroom");
   Reflect.set(app, LAST, middleware);
@@ -109,19 +117,25 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
   app.addHook("onRequest", (request, reply, done) => {
     const route = routeOf(request);
     arrived.set(request, undefined);
-    if (route === false || (hook === "onRequest" && !(route && hooked.has(route)))) {
+    if (!checksEarlyAnswer(request, route)) {
       done();
       return;
     }
-    void middleware.defer(exchangeOf(request, reply), reply, CURE_OF_SERVING).then((deferral) => {
+    void middleware.defer(exchangeOf(request, reply), reply, CURE_OF_EARLY_ANSWER).then((deferral) => {
       arrived.set(request, deferral);
       done();
     });
   });
   app.addHook(hook as "onRequest", (request, reply, done) => {
     const route = routeOf(request);
-    if (route === false || (route && hooked.has(route))) done();
-    else check(request, reply, done, route);
+    if (route === false || (route && hooked.has(route))) {
+      done();
+      return;
+    }
+    if (route && [options.identify, route.identify].some((identify) => typeof identify === "function")) {
+      middleware.warnOnce(request.raw, request.url, `is checked before its route's own hooks, which may authenticate. ${CURE_OF_ORDER}`);
+    }
+    check(request, reply, done, route);
   });
   // This hook must not wait: Fastify goes on to the handler for as long as the reply has not ended.
   app.addHook("onSend", (request, reply, payload, done) => {

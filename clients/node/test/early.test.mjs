@@ -17,6 +17,7 @@ const node = await startNode(`limits:
   - {name: address, key: ip, when: {path: /guess}, rate: 5 per 366d}
   - {name: credits, key: api_key, when: {path: /paid}, rate: 0/s, overrides: [{when: {plan: pro}, rate: 50 per 366d}]}
   - {name: successes, key: api_key, when: {path: /refunded}, quota: 100/year, refund_on: [4xx]}
+  - {name: tenants, key: tenant, rate: 2 per 366d}
   - {name: attempts, key: api_key, when: {path: /refunded}, quota: 100/year}
 `);
 after(node.stop);
@@ -112,6 +113,23 @@ for (const [name, start] of Object.entries(frameworks)) {
     });
   }
 
+  test(`${name}: a payer who lacks a role gets 403`, async (t) => {
+    const port = await start(t, { client, identify: planOf }, (request) => {
+      request.user = { plan: "pro" };
+      return 403;
+    });
+    assert.deepEqual(await repeated(3, port, "/paid", newCaller()), { 403: 3 });
+  });
+
+  test(`${name}: with an async identify, redirects are limited, and other answers over a limit get a warning`, async (t) => {
+    for (const [status, expected, warnings] of [[302, { 302: 5, 429: 3 }, 0], [400, { 400: 8 }, 1]]) {
+      const logger = newLogger();
+      const port = await start(t, { ...own, logger, identify: async () => ({}) }, () => status);
+      assert.deepEqual(await repeated(8, port, "/guess", newCaller()), expected);
+      assert.equal(logger.warnings.length, warnings);
+    }
+  });
+
   test(`${name}: an early answer is refunded by its status, although its connection is closed`, async (t) => {
     const caller = newCaller();
     await get(await start(t, { client }, () => 401), "/refunded", caller);
@@ -153,6 +171,63 @@ for (const [name, express] of Object.entries({ "Express 4": express4, "Express 5
     assert.deepEqual(await repeated(8, port, "/guess", newCaller()), { 401: 5, 429: 3 });
   });
 }
+
+const beginEvents = (response) => response.writeHead(200, { "Content-Type": "text/event-stream" }).flushHeaders();
+const streams = {
+  "Express, before the limiter"(t, handler) {
+    const limiter = headroom({ client });
+    const begin = (_request, response, next) => (beginEvents(response), next());
+    return serve(t, express5().use(begin, limiter).get("/guess", limiter.limit(), (_request, response) => handler(response)));
+  },
+  "Express, before the declaration"(t, handler) {
+    const limiter = headroom({ ...own, logger: newLogger() });
+    const begin = (_request, response, next) => (beginEvents(response), next());
+    return serve(t, express5().use(limiter).get("/guess", begin, limiter.limit(), (_request, response) => handler(response)));
+  },
+  async "Fastify, before the plugin"(t, handler) {
+    const app = fastify().addHook("onRequest", async (_request, reply) => beginEvents(reply.raw));
+    await app.register(plugin, { client, hook: "preHandler" });
+    return serveFastify(t, app.get("/guess", (_request, reply) => handler(reply.hijack().raw)));
+  },
+};
+
+for (const [name, start] of Object.entries(streams)) {
+  test(`${name}: a stream of events that has begun is charged once, and is cut off by a refusal`, async (t) => {
+    let runs = 0;
+    const port = await start(t, (response) => {
+      runs++;
+      response.write("data: 1\n\n");
+      response.end();
+    });
+    const headers = newCaller();
+    const bodies = [];
+    for (let sent = 0; sent < 7; sent++) {
+      const response = await fetch(`http://127.0.0.1:${port}/guess`, { headers });
+      bodies.push(await response.text().catch(() => "cut off"));
+    }
+    assert.deepEqual([counted(bodies)["data: 1\n\n"], runs], [5, 5]);
+  });
+}
+
+test("Fastify: behind a limiter by address, a stranger's 401 spends nothing of a tenant", async (t) => {
+  const app = fastify();
+  const tenant = newCaller()["X-Api-Key"];
+  await app.register(plugin, { client, limits: ["address"] });
+  await app.register(plugin, { client, limits: ["tenants"], hook: "preHandler", identify: () => ({ tenant }) });
+  const port = await serveFastify(t, app.get("/guess", { onRequest: async (_request, reply) => reply.code(401).send() }, ok));
+  assert.deepEqual(await repeated(7, port, "/guess", newCaller()), { 401: 5, 429: 2 });
+  assert.equal((await usage(client, { tenant })).tenants, 0);
+});
+
+test("Fastify: a declared route that may be checked before its own authentication gets one warning", async (t) => {
+  for (const isAwaited of [false, true]) {
+    const logger = newLogger();
+    const app = fastify().register(plugin, { ...own, logger, identify: withUser });
+    if (isAwaited) await app.after();
+    await repeated(2, await serveFastify(t, app.get("/", DECLARED, ok)), "/", newCaller());
+    assert.equal(logger.warnings.length, isAwaited ? 0 : 1);
+  }
+});
 
 test("Fastify: a stream that a refusal replaces is closed", async (t) => {
   const app = fastify();

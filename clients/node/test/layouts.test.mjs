@@ -55,6 +55,9 @@ const layouts = ({ Router, json }, files) => ({
   "exempt files with a path, before an API without one": [
     (app, { exempt }) => app.use("/files", exempt, files).use(ok),
     { "/graphql": LIMITED, "/files/none": SERVED }, [/left unchecked for limiter.exempt/]],
+  "exempt files with a path, before a route under that path": [
+    (app, { exempt }) => app.use("/app", exempt, files).get("/app/orders", ok),
+    { [`/app${FILE}`]: SERVED, "/app/orders": SERVED }, [/left unchecked for limiter.exempt/]],
   "an exempt prefix and its routes": [
     (app, { exempt }) => app.use("/health", exempt).use(json()).get("/health/live", ok),
     { "/health/live": SERVED }, []],

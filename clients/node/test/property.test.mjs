@@ -63,6 +63,7 @@ function expressParts(express, { limit, exempt }, note) {
     declaredMount: (app) => app.use("/graphql", limit(), answer("limited declared mount")),
     apiWithoutPath: (app) => app.use(answer("limited API")),
     route: (app) => app.get("/api/rows", answer("limited route")),
+    routeBesideFiles: (app) => app.get("/files/none", answer("limited route")),
     declaredRoute: (app) => app.get("/api/export", signIn, limit(), answer("limited declared route")),
     declaredRouter: (app) => app.use("/api", express.Router().use(limit()).get("/rows", answer("limited declared router"))),
     mountedApplication: (app) => app.use("/api", express().get("/rows", answer("limited application"))),

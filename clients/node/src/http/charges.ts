@@ -41,6 +41,11 @@ async function ask(session: Session, params: Fields, answer = session.ask("check
   return { decision, error, params, askedAt, answeredAt: performance.now() };
 }
 
+/** True if a check has named its limits, and none of these. */
+function isApart({ params }: Checked, limits: readonly string[]): boolean {
+  return (params.limits as string[] | undefined)?.every((one) => !limits.includes(one)) ?? false;
+}
+
 function costOf({ cost = 1 }: Fields): number {
   return cost as number;
 }
@@ -110,6 +115,8 @@ export class Charges {
   isAdmitted = false;
   /** An instance has refused it, so its answer is not the application's. */
   isRefused = false;
+  /** The check of an answer that has begun early. A later check waits for it, so that nothing is paid twice. */
+  earlyCheck: Promise<void> | undefined;
 
   static of(message: IncomingMessage & { [CHARGES]?: Map<string, Charges> }, { nodes }: Session): Charges {
     const all = (message[CHARGES] ??= new Map<string, Charges>());
@@ -139,8 +146,11 @@ export class Charges {
    * address before authentication, and that still counts.
    */
   undo(session: Session, limits: readonly string[] = []): Promise<void> {
-    const isApart = ({ params }: Checked) => (params.limits as string[] | undefined)?.every((one) => !limits.includes(one));
-    return this.#giveBack(session, this.#charges.filter(({ limit, checked }) => limit.lease ?? !isApart(checked)));
+    return this.#giveBack(session, this.#charges.filter(({ limit, checked }) => limit.lease ?? !isApart(checked, limits)));
+  }
+
+  hasPaidApartFrom(limits: readonly string[]): boolean {
+    return this.#charges.some(({ limit, checked }) => limit.mode === "enforce" && isApart(checked, limits));
   }
 
   /** Notes a check that has admitted the request. */

@@ -74,6 +74,18 @@ export function isRefusalOfAuthentication(status: number): boolean {
   return status === 401 || status === 403;
 }
 
+/** Whether the caller has the attributes of the peek. That is unknown while the application's functions are pending. */
+export type Caller = "same" | "changed" | "unknown";
+
+/**
+ * Authentication may have found a plan that the peek did not know, and the default plan must not deny a paying customer.
+ * But wrong credentials must not be tried without end.
+ */
+export function peekApplies(caller: Caller, status: number): boolean {
+  if (caller === "same" || status === 401) return true;
+  return caller === "unknown" && [302, 303, 403].includes(status);
+}
+
 /** True if the answer shows that the application has done what was asked. Middleware for CORS answers preflights. */
 export function isServed(message: IncomingMessage, status: number): boolean {
   return (status < 300 || status === 304) && !isPreflight(message);

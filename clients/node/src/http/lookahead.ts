@@ -24,7 +24,7 @@ export interface Outlook {
   isUnsure: boolean;
   /** The request passes an `exempt` on its way to something else, so that must not refund it. */
   passesExempt: boolean;
-  /** For an exempt request that has been answered: true if that was done by something for other paths too. */
+  /** For an exempt request that has been answered: true if that was done by something that may need a limit. */
   hasLeftExempt?: (route: unknown, url: string) => boolean;
 }
 
@@ -104,7 +104,7 @@ class Lookahead {
     if (exempt.route) return after.filter(({ route }) => route === exempt.route);
     const router = exempt.layers.at(-2);
     if (router) return after.filter(({ layers }) => layers.includes(router));
-    return after.slice(0, 1).filter((next) => !next.route && !this.#isNarrower(next, exempt));
+    return after.slice(0, 1).filter((next) => !next.route && !this.#isNarrower(next, exempt) && !this.#isNarrower(exempt, next));
   }
 
   #uncovered(exempt: Step): Step[] {
@@ -139,7 +139,10 @@ class Lookahead {
 
   #hasLeft(exempt: Step, route: unknown, url: string): boolean {
     const answerer = this.#after(exempt).filter((step) => (step.route ? step.route === route : step.url === url)).at(-1);
-    return answerer !== undefined && this.#isNarrower(this.#scopeOf(exempt), answerer);
+    if (answerer === undefined) return false;
+    const covered = this.#covered(exempt);
+    if (covered.length > 0 && !covered.includes(answerer)) return true;
+    return this.#isNarrower(this.#scopeOf(exempt), answerer);
   }
 
   /** True if a path that differs from the request's in one segment, or has one more, leads to `wider` alone. */

@@ -12,7 +12,7 @@ import { unknownKey } from "../rpc/wire.js";
 import { sleep } from "../time.js";
 import { type Reading, RequestReader, type Target } from "./attributes.js";
 import { Charges, type Checked, pathsOf } from "./charges.js";
-import { afterSpending, EarlyAnswers, isRefusalOfAuthentication, isServed } from "./early.js";
+import { afterSpending, type Caller, EarlyAnswers, isServed, peekApplies } from "./early.js";
 import { hasEnded, onDelivery, onEnd, onStatus, onWorkEnd } from "./ending.js";
 import { responseHeaders } from "./headers.js";
 import { type HeaderSource, onFirstOutput } from "./output.js";
@@ -106,12 +106,14 @@ export class Middleware<Request> {
   }
 
   /**
-   * Prepares for an early answer (early.ts), for a request whose check comes later. `cure` is for the warning about a
-   * request that is served before that.
+   * Prepares for an early answer (early.ts), for a request whose check comes later. `cure` is for the warnings about
+   * early answers that a limit cannot stop.
    */
   async defer(exchange: Exchange<Request>, headers: HeaderSource, cure: string): Promise<Deferral> {
     const { message, response, target } = exchange;
-    let settle = await this.client.session.quietly("peek", this.#foresee(exchange));
+    let settle = await this.client.session.quietly("peek", this.#foresee(exchange, cure));
+    const deferral = { cancel: () => (settle = undefined) };
+    if (response.headersSent) return deferral; // The answer has begun, so nothing can replace it.
     onFirstOutput(response, headers, (status) => {
       if (!settle || this.#chargesOf(message).isRefused) return undefined;
       if (isServed(message, status)) {
@@ -125,7 +127,13 @@ export class Middleware<Request> {
       this.#chargesOf(message).isRefused = true;
       return verdict;
     });
-    return { cancel: () => (settle = undefined) };
+    return deferral;
+  }
+
+  /** True if an instance that names only other limits has applied one to the request, as by address. */
+  isBehindOtherLimit(message: IncomingMessage): boolean {
+    const { limits } = this.#default;
+    return limits !== undefined && this.#chargesOf(message).hasPaidApartFrom(limits);
   }
 
   /** For a request that authentication has refused before this instance could peek. */
@@ -154,11 +162,12 @@ export class Middleware<Request> {
     const { request, message, response, target } = exchange;
     if (hasLostPeer(message)) return drop(response);
     const peer = message.socket.remoteAddress;
+    const charges = this.#chargesOf(message);
+    if (charges.earlyCheck) await charges.earlyCheck;
     const identity = typeof identify === "function" ? await identify(request) : identify;
     if (identity === null) return { action: "pass", headers: {} };
     if (!isWellFormed(target.sent)) return { action: "refuse", ...MALFORMED };
     const cost = typeof costOf === "function" ? await costOf(request) : costOf;
-    const charges = this.#chargesOf(message);
     const undone = async (verdict: Verdict) => {
       const isOutage = verdict.action === "refuse" && verdict.status === 503;
       if (!isOutage) await charges.undo(this.client.session, limits);
@@ -202,7 +211,7 @@ export class Middleware<Request> {
   }
 
   /** Peeks as if the request's route declared nothing. */
-  async #foresee(exchange: Exchange<Request>): Promise<Settle | undefined> {
+  async #foresee(exchange: Exchange<Request>, cure: string): Promise<Settle | undefined> {
     const { request, message, response, target } = exchange;
     if (hasLostPeer(message)) return undefined;
     if (!isWellFormed(target.sent)) return () => ({ action: "refuse", ...MALFORMED });
@@ -227,24 +236,35 @@ export class Middleware<Request> {
       if (isRefusal(error)) verdictOf = () => this.#refuseAfter(error, charges);
     }
 
-    // Authentication may have found a plan that the peek did not know. Only wrong credentials are refused regardless.
-    const isSameCaller = (now: Terms | Promise<Terms>) => {
+    const callerOf = (now: Terms | Promise<Terms>): Caller => {
+      if (now instanceof Promise) return "unknown";
       try {
-        return !(now instanceof Promise) && isDeepStrictEqual(read(now), peeked);
+        return isDeepStrictEqual(read(now), peeked) ? "same" : "changed";
       } catch {
-        return true;
+        return "same"; // The peek could not read it either.
       }
     };
     return (status) => {
       const now = evaluate(this.#default, request);
-      const verdict = isRefusalOfAuthentication(status) || isSameCaller(now) ? verdictOf() : undefined;
-      account.add(verdict?.action === "refuse" ? 0 : cost, this.#chargeAnswered(exchange, peer, now));
+      const caller = callerOf(now);
+      const verdict = peekApplies(caller, status) ? verdictOf() : undefined;
+      const onDenial = () => {
+        if (caller !== "unknown" || peekApplies(caller, status)) return;
+        this.warnOnce(message, target.sent, `was over a limit, but got the application's answer before its check. ${cure}`);
+      };
+      charges.earlyCheck = this.#chargeAnswered(exchange, peer, now, onDenial);
+      account.add(verdict?.action === "refuse" ? 0 : cost, charges.earlyCheck);
       return verdict;
     };
   }
 
   /** The check of a request whose answer is being sent. It never fails, and waits no longer than for one node. */
-  #chargeAnswered(exchange: Exchange<Request>, peer: string | undefined, terms: Terms | Promise<Terms>): Promise<void> {
+  #chargeAnswered(
+    exchange: Exchange<Request>,
+    peer: string | undefined,
+    terms: Terms | Promise<Terms>,
+    onDenial?: () => void,
+  ): Promise<void> {
     const { message, response, target } = exchange;
     const { session } = this.client;
     // Once the check is over, a connection that was closed after the answer would look like a hang-up.
@@ -257,7 +277,9 @@ export class Middleware<Request> {
       const charges = this.#chargesOf(message);
       const checked = await this.#check(this.#reader.read(message, peer, target, identity), { cost, limits }, charges);
       if (!checked.decision.allowed) {
-        if (charges.isRefused && !checked.decision.failure) await charges.undo(session, limits);
+        if (checked.decision.failure) return;
+        onDenial?.();
+        if (charges.isRefused) await charges.undo(session, limits);
         return;
       }
       this.#keep(checked, charges, exchange);
