@@ -2,7 +2,8 @@
 // reports the status that echo answers for an error that a handler has returned.
 //
 // If the server has its own HTTPErrorHandler, that answers refusals. It gets an [*echo.HTTPError] with the status and a
-// text, and the RateLimit headers are already set. Otherwise the answer is that of package headroomhttp.
+// text, and the RateLimit headers are already set. Otherwise, or if it answers 500, the answer is that of package
+// headroomhttp.
 package headroomecho
 
 import (
@@ -102,11 +103,39 @@ func (w refuser) Refuse(refusal *gate.Refusal) bool {
 		return false
 	}
 	defer c.SetResponse(c.Response())
-	c.SetResponse(w.Response)
+	c.SetResponse(echo.NewResponse(&unlessCrash{Response: w.Response}, e))
 	w.Header().Del(echo.HeaderContentType) // It may be that of an answer that this one replaces.
 	// A handler that passes the error on to echo's default one gets the internal error's message as its body.
 	c.Error(echo.NewHTTPError(refusal.Status, refusal.Detail).SetInternal(echo.NewHTTPError(refusal.Status, refusal)))
+	if !w.Committed {
+		w.Header().Del(echo.HeaderContentLength)
+	}
 	return w.Committed
+}
+
+// An unlessCrash drops an answer with the status 500, which an error handler gives for an error that it does not know.
+type unlessCrash struct {
+	*echo.Response
+	isDropped bool
+}
+
+func (w *unlessCrash) WriteHeader(status int) {
+	if w.isDropped = status == http.StatusInternalServerError; !w.isDropped {
+		w.Response.WriteHeader(status)
+	}
+}
+
+func (w *unlessCrash) Write(p []byte) (int, error) {
+	if w.isDropped {
+		return len(p), nil
+	}
+	return w.Response.Write(p)
+}
+
+func (w *unlessCrash) Flush() {
+	if !w.isDropped {
+		w.Response.Flush()
+	}
 }
 
 var serveCall = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { callOf(r).serve(w, r) })

@@ -231,6 +231,9 @@ func TestErrorHandlerAnswersRefusals(t *testing.T) {
 		{"passing on", "application/json", `"decided_by":"five"`, func(e *echo.Echo) {
 			e.HTTPErrorHandler = func(err error, c echo.Context) { e.DefaultHTTPErrorHandler(err, c) }
 		}},
+		{"for its own errors only", "application/problem+json", `"decided_by":"five"`, func(e *echo.Echo) {
+			e.HTTPErrorHandler = func(_ error, c echo.Context) { _ = c.String(http.StatusInternalServerError, "password") }
+		}},
 		{"silent", "application/problem+json", `"decided_by":"five"`, func(e *echo.Echo) {
 			e.HTTPErrorHandler = func(error, echo.Context) {}
 		}},

@@ -277,6 +277,18 @@ class RestFramework(SiteCase):
         self.assertEqual(self.statuses(2, "post", "/", data={"rows": 2}, content_type="application/json",
                                        headers={"X-CSRFToken": "t" * 32}), [200, 429])
 
+    def test_cost_can_read_a_multipart_body_after_the_csrf_check(self):
+        @limit(cost=lambda request: request.body.count(b"row-"))
+        class Rows(APIView):
+            def post(self, request):
+                return Response(request.data["rows"])
+
+        self.serve(path("", Rows.as_view()))
+        self.client.force_login(self.new_user())
+        self.client.handler.enforce_csrf_checks, self.client.cookies["csrftoken"] = True, "t" * 32
+        self.assertEqual(self.statuses(2, "post", "/", data={"rows": "row-1 row-2"}, headers={"X-CSRFToken": "t" * 32}),
+                         [200, 429])
+
     def test_inner_middleware_sees_the_refusal_and_the_exception_handler_does_not(self):
         self.configure([f"{__name__}.note_status"])
         self.serve(*routed(type("Handled", (Groups,), {"get_exception_handler": self.handled.append})))

@@ -438,8 +438,9 @@ class FastApi(Case):
         for target in "/plain", "/declared", "/early":
             self.assertIn(b'"decided_by":"units"', self.messages(app, target)[1]["body"])
         app = self.refusing_app({429: lambda request, error: error.of_another_library})
-        with self.assertLogs("headroom"):
-            self.assertIn(b'"decided_by":"units"', self.messages(app, "/plain")[1]["body"])
+        for target in "/plain", "/declared", "/early":
+            with self.assertLogs("headroom"):
+                self.assertIn(b'"decided_by":"units"', self.messages(app, target)[1]["body"])
 
     def test_a_preflight_pays_a_declared_cost_only_if_it_reaches_the_function(self):
         def authenticate(request: fastapi.Request):

@@ -192,7 +192,7 @@ def _check_after_initial(request: Any) -> None:
 def _keep_body(request: Any) -> None:
     """For `cost` and `identify`. REST framework's CSRF check of a session would consume it."""
     has_session = settings.SESSION_COOKIE_NAME in request.COOKIES
-    if has_session and request.method == "POST" and request.content_type == "application/json":
+    if has_session and request.method == "POST":
         with contextlib.suppress(RequestDataTooBig, RawPostDataException):
             request.body  # noqa: B018
 

@@ -28,6 +28,7 @@ from .asgi import STARTS, App, Message, RateLimitMiddleware, Receive, Scope, Sen
 
 __all__ = ["Limiter"]
 
+HANDLER_FAILED = "the handler for status %d has failed"
 Dependency: TypeAlias = Callable[..., Awaitable[None]]
 
 
@@ -111,6 +112,7 @@ class _Visit:
         self._probe: Probe | None = None
         self._is_handled = False
         """The refusal was raised in an application that has a handler for it, so its answer is the refusal."""
+        self._has_handler_answered = False
         self.is_preflight = False
         """No route takes this OPTIONS request, and it has no user."""
 
@@ -122,6 +124,7 @@ class _Visit:
             if not self._refusal:
                 await send(message)
             elif self._is_handled:
+                self._has_handler_answered = True
                 await send(self._without_our_headers(message))
             elif is_start:
                 await self._answer(self._refusal, scope, receive, send)
@@ -134,6 +137,10 @@ class _Visit:
         try:
             await app(scope, receive, send_unless_refused)
         except Exception:
+            if self._refusal and self._is_handled and not self._has_handler_answered:
+                log.exception(HANDLER_FAILED, self._refusal.status)
+                await _refuse(scope, receive, send, self._refusal)
+                return
             if self._is_due:
                 await self._check_without_user(scope)
             raise
@@ -163,7 +170,7 @@ class _Visit:
                 response = await response if inspect.isawaitable(response) else response
             except Exception:  # It may be written for the exceptions of another library.
                 response = None
-                log.exception("the handler for status %d has failed", refusal.status)
+                log.exception(HANDLER_FAILED, refusal.status)
         if response is None:
             await _refuse(scope, receive, send, refusal)
         else:
