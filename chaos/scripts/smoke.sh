@@ -691,6 +691,10 @@ printf '%s\n' "16804 2338 cut eu eu" "19445 11827 swizzle eu-3" "21700 8651 swiz
 printf '%s\n' "225145 9942 pause eu-1" "226843 9293 step-wall eu 6406602" "231961 108 stop eu" >"$folder/schedule"
 "$chaos" sim --seed 59109558741095 --regions 1 --nodes 3 --lasts 300s --rps 10 --keys 100 --flush 100ms --workers 2 \
     --route 0 --clocks right --policy --schedule "$folder/schedule"
+# A first owner waits for a later one, whose merge waits for a move to the first. Usage stayed `pending` for ever.
+kinds=twice,step-wall,disk-slow,disk-full,stop,disk-hang,narrow,cut-one-way,drift,reboot,starve,power-loss
+"$chaos" sim --workload fitted --seed 59109558741001 --regions 2 --nodes 3 --workers 1 --rps 300 --lasts 60s \
+    --limits docs/examples/global/limits.yaml --faults "$kinds,limits-lower,swizzle" --layout spread
 
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \

@@ -33,10 +33,35 @@ static const struct hr_peer *find_next(const struct hr_view *view, const struct 
     return next;
 }
 
+static bool is_latest_back(const struct hr_view *view, const struct hr_estimates *estimates, hr_ns now)
+{
+    const uint32_t latest = evicted_in(estimates, 0);
+    bool is = false;
+    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        is |= hr_peer_is_in_contact(peer, now) && evicted_in(estimates, peer->id) == latest;
+    }
+    return is;
+}
+
+static bool has_incoming_move(const struct hr_view *view)
+{
+    bool has = false;
+    for (uint32_t p = 0; p < HR_PARTITIONS && view->is_any_moving && !has; p++) {
+        const struct hr_assignment *assignment = &view->map.assignments[p];
+        has = assignment->owner == view->self && hr_assignment_is_moving(assignment);
+    }
+    return has;
+}
+
 struct hr_return_order hr_return_order_of(const struct hr_view *view, const struct hr_estimates *estimates, hr_ns now)
 {
     const hr_node_set contacts = hr_view_contacts(view, now);
     const bool may_wait = !hr_view_is_majority(view, contacts) || (view->owners & ~contacts) == 0;
-    return (struct hr_return_order){evicted_in(estimates, 0) > evicted_in(estimates, view->self_id), may_wait,
-                                    may_wait ? NULL : find_next(view, estimates, now)};
+    const bool has_later = evicted_in(estimates, 0) > evicted_in(estimates, view->self_id);
+    return (struct hr_return_order){
+        .has_later = has_later,
+        .may_wait = may_wait,
+        .may_block_later = has_later && is_latest_back(view, estimates, now) && has_incoming_move(view),
+        .next = may_wait ? NULL : find_next(view, estimates, now),
+    };
 }
