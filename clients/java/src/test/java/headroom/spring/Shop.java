@@ -11,6 +11,7 @@ import jakarta.servlet.http.HttpServlet;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import jakarta.websocket.DeploymentException;
+import jakarta.websocket.OnOpen;
 import jakarta.websocket.server.ServerContainer;
 import jakarta.websocket.server.ServerEndpoint;
 import java.io.IOException;
@@ -153,6 +154,10 @@ class Shop implements WebMvcConfigurer {
 
     @ServerEndpoint("/socket")
     public static class Socket {
+        @OnOpen
+        public void open() {
+            run();
+        }
     }
 
     @Endpoint(id = "stock")

@@ -154,6 +154,9 @@ class SpringTest {
         builder.buildAsync(uri, silence).join().abort();
         Throwable refusal = assertThrows(CompletionException.class, builder.buildAsync(uri, silence)::join).getCause();
         assertEquals(429, ((WebSocketHandshakeException) refusal).getResponse().statusCode());
+        Caller.until("two sockets have opened", () -> Shop.RUNS.get() - runsBefore >= 2);
+        assertEquals(List.of(429, 429, 429), caller.statuses(3, "/plain")); // A third would have opened meanwhile.
+        assertEquals(2, Shop.RUNS.get() - runsBefore);
     }
 
     @Test
