@@ -11,7 +11,7 @@ static bool is_weekly(const struct hr_rule *rule)
 struct hr_rule hr_model_rule(const struct hr_limit *limit, struct hr_rule rule)
 {
     if (is_weekly(&rule)) {
-        rule.min_retries = limit->anchor_day;
+        rule.anchor_day = limit->anchor_day;
     }
     return rule;
 }
@@ -21,7 +21,7 @@ struct hr_period hr_model_period_at(const struct hr_rule *rule, int64_t at_s)
     if (hr_model_is_lifetime(rule)) {
         return (struct hr_period){.number = 1, .begin_s = 0, .end_s = HR_TIME_NS_MAX / HR_NS_PER_S};
     }
-    int64_t anchor_day = is_weekly(rule) ? rule->min_retries : 0;
+    int64_t anchor_day = is_weekly(rule) ? rule->anchor_day : 0;
     if (anchor_day == 0) {
         return hr_period_at(rule->zone, rule->unit, at_s);
     }

@@ -18,8 +18,7 @@ static inline bool hr_model_is_first_use(const struct hr_rule *rule)
     return rule->algorithm == HR_FIXED_WINDOW && rule->starts == HR_STARTS_FIRST_USE;
 }
 
-/* A rule of this limit for the checkers, which see only rules. It has a week's anchor day in a field that quotas do not
- * use. */
+/* A rule of this limit for the checkers, which see only rules. So it has a week's anchor day. */
 struct hr_rule hr_model_rule(const struct hr_limit *limit, struct hr_rule rule);
 
 /* The period of such a rule's quota that contains a Unix second. Later periods have higher numbers. */

@@ -204,7 +204,7 @@ static void save(const union hr_state *state, const struct hr_rule *rule, const 
 {
     const struct hr_saved_quota saved = {
         .unit = (uint64_t)rule->unit,
-        .zone_digest = rule->zone == NULL ? rule->period_ns : rule->zone->digest,
+        .zone_digest = rule->zone == NULL ? rule->absent_zone_digest : rule->zone->digest,
         .zone_id = rule->zone == NULL ? context->clock->absent_zone_id : rule->zone->id,
         .period = state->quota.period,
         .used = state->quota.used,

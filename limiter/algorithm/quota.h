@@ -31,7 +31,7 @@ struct hr_quota_clock {
     bool is_anchor_fixed; /* anchor_day applies to all counters */
     bool is_weekly;       /* anchor days are weekdays */
 
-    /* Of a dormant counter's zone only the id is known, and the digest in its rule's period_ns. The clock then runs as
+    /* Of a dormant counter's zone only the id is known, and the digest in its rule. The clock then runs as
      * in the last zone of the world, so that no period ends early. */
     bool is_zone_absent;
     uint32_t absent_zone_id;

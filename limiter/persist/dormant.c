@@ -129,7 +129,7 @@ static void keep_under(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     left->is_retired = false;
     left->clock.is_zone_absent = left->clock.absent_zone_digest != 0;
     if (left->clock.absent_zone_digest != 0) {
-        left->rule.period_ns = left->clock.absent_zone_digest;
+        left->rule.absent_zone_digest = left->clock.absent_zone_digest;
     }
     keep_cell(limiter, cell, context);
     (void)hr_cell_drop_note(limiter, cell); /* the debt log must not refer to a retired version */

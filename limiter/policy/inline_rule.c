@@ -260,7 +260,7 @@ static struct hr_rule dormant_rule(const struct hr_counter_snapshot *snapshot)
     if (hr_snapshot_is_quota(snapshot)) {
         const struct hr_saved_quota saved = hr_saved_quota_unpack(snapshot);
         rule.unit = (enum hr_calendar_unit)saved.unit;
-        rule.period_ns = saved.zone_digest;
+        rule.absent_zone_digest = saved.zone_digest;
     } else {
         rule.rate = snapshot->rate;
         rule.period_ns = snapshot->period_ns;
@@ -294,7 +294,7 @@ struct hr_version *hr_versions_dormant(struct hr_versions *versions, const struc
     version->is_share = false;
     version->limit_id = snapshot->limit;
     version->shape = snapshot->shape;
-    if (hr_algorithm_has_calendar(rule.algorithm) && rule.period_ns != 0) {
+    if (hr_algorithm_has_calendar(rule.algorithm) && rule.absent_zone_digest != 0) {
         version->clock.is_zone_absent = true;
         version->clock.absent_zone_id = (uint32_t)hr_saved_quota_unpack(snapshot).zone_id;
     }

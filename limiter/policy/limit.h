@@ -53,16 +53,22 @@ enum hr_on_unavailable { HR_UNAVAILABLE_LOCAL, HR_UNAVAILABLE_ALLOW, HR_UNAVAILA
 /* The algorithm and numbers of a limit. Fields that the algorithm does not use are 0. */
 struct hr_rule {
     enum hr_algorithm algorithm;
-    enum hr_calendar_unit unit;  /* quota */
-    uint64_t capacity;           /* burst, N of a window, quota or slots; `limit` in answers. 1 to HR_COST_MAX */
-    uint64_t rate;               /* N of "N per P": buckets. 1 to HR_COST_MAX */
-    uint64_t period_ns;          /* P: buckets and windows. 1 to HR_PERIOD_NS_MAX */
-    uint64_t ttl_ns;             /* concurrency. HR_NS_PER_MS to HR_PERIOD_NS_MAX */
-    const struct hr_zone *zone;  /* quota; NULL is UTC */
-    struct hr_span zone_name;    /* quota: as written, for display */
-    uint64_t max_hold_ns;        /* concurrency: a lease is not renewed past this age; 0: unbounded */
-    uint32_t ratio_ppm;          /* retry budget: retries per first try within period_ns, 0 to HR_PPM */
-    uint32_t min_retries;        /* retry budget; `capacity` is the same number, but at least 1 */
+    enum hr_calendar_unit unit; /* quota */
+    uint64_t capacity;          /* burst, N of a window, quota or slots; `limit` in answers. 1 to HR_COST_MAX */
+    uint64_t rate;              /* N of "N per P": buckets. 1 to HR_COST_MAX */
+    union {
+        uint64_t period_ns;          /* P: buckets and windows. 1 to HR_PERIOD_NS_MAX */
+        uint64_t absent_zone_digest; /* a dormant quota, which has no `zone`; 0 is UTC */
+    };
+    uint64_t ttl_ns;            /* concurrency. HR_NS_PER_MS to HR_PERIOD_NS_MAX */
+    const struct hr_zone *zone; /* quota; NULL is UTC */
+    struct hr_span zone_name;   /* quota: as written, for display */
+    uint64_t max_hold_ns;       /* concurrency: a lease is not renewed past this age; 0: unbounded */
+    uint32_t ratio_ppm;         /* retry budget: retries per first try within period_ns, 0 to HR_PPM */
+    union {
+        uint32_t min_retries; /* retry budget; `capacity` is the same number, but at least 1 */
+        uint32_t anchor_day;  /* a weekly quota, only in the simulator's checkers; the limiter has it in hr_limit */
+    };
     enum hr_window_start starts; /* fixed window */
 };
 
