@@ -16,7 +16,7 @@ static struct hr_rule reserve_rule(const struct hr_limit *limit, uint32_t region
     if (hr_algorithm_is_bucket(rule.algorithm)) {
         rule.rate = limit->rule.rate <= UINT32_MAX ? limit->rule.rate * limit->reserve_ppm / HR_PPM : 0;
         rule.period_ns *= regions;
-        if (rule.rate <= 0) {
+        if (rule.rate == 0) {
             rule.capacity = 0;
         }
     }

@@ -103,8 +103,7 @@ static uint32_t first_after(const struct hr_spending *spending, hr_ns at)
         uint32_t middle = low + (high - low) / 2;
         if (spending->entries[middle].end <= at) {
             low = middle + 1;
-        }
-        if (spending->entries[middle].end > at) {
+        } else {
             high = middle;
         }
     }

@@ -99,7 +99,7 @@ static bool fits_without_holds(const struct hr_participant *participant, const s
     if (is_exhausted_bucket(participant, row->counter)) {
         return false;
     }
-    if (cost <= 0) {
+    if (cost == 0) {
         cost = 1; /* cost 0 is denied in debt */
     }
     uint64_t free = hr_limit_is_strict(row->limit) ? cost : row->remaining;

@@ -36,7 +36,7 @@
 enum { EU, US };
 
 static void add(struct hr_traffic *traffic, struct hr_span attribute, uint32_t customer, uint64_t cost,
-                struct hr_stream stream)
+                struct hr_traffic_stream stream)
 {
     char value[16];
     (void)snprintf(value, sizeof(value), "%u", customer);
@@ -53,17 +53,17 @@ static void add_customers(struct hr_traffic *traffic, uint32_t honest)
     const hr_ns apart = HR_NS_PER_S / HONEST_PER_S, probe_every = 100 * HR_NS_PER_MS;
     for (uint32_t i = 0; i < honest; i++) {
         add(traffic, HR_SPAN("user"), SPENDERS + i, 1,
-            (struct hr_stream){LOAD_FROM_NS + i * apart, honest * apart, .region = EU});
+            (struct hr_traffic_stream){LOAD_FROM_NS + i * apart, honest * apart, .region = EU});
     }
     for (uint32_t i = 0; i < SPENDERS; i++) {
         hr_ns at = SPEND_FROM_NS + i * (SPEND_FOR_NS / SPENDERS + 3 * HR_NS_PER_MS);
-        add(traffic, HR_SPAN("user"), i, WHOLE, (struct hr_stream){at, LASTS_NS, .region = EU});
-        add(traffic, HR_SPAN("user"), i, 1, (struct hr_stream){at + probe_every, probe_every, .region = US});
+        add(traffic, HR_SPAN("user"), i, WHOLE, (struct hr_traffic_stream){at, LASTS_NS, .region = EU});
+        add(traffic, HR_SPAN("user"), i, 1, (struct hr_traffic_stream){at + probe_every, probe_every, .region = US});
     }
     for (uint32_t i = 0; i < CALLERS; i++) {
         hr_ns at = SPEND_FROM_NS + i * HR_NS_PER_S;
-        add(traffic, HR_SPAN("caller"), i, 1, (struct hr_stream){at, HR_NS_PER_S / 50, .region = EU});
-        add(traffic, HR_SPAN("caller"), i, 1, (struct hr_stream){at, HR_NS_PER_S / 50, .region = US});
+        add(traffic, HR_SPAN("caller"), i, 1, (struct hr_traffic_stream){at, HR_NS_PER_S / 50, .region = EU});
+        add(traffic, HR_SPAN("caller"), i, 1, (struct hr_traffic_stream){at, HR_NS_PER_S / 50, .region = US});
     }
 }
 
