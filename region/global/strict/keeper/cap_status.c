@@ -90,7 +90,7 @@ static void describe_cap(const struct hr_cap_keeper *keeper, const struct hr_cap
     }
     ret_status->is_known = true;
     ret_status->is_cover = rule->kind != HR_CAP_LEND;
-    if (sum <= 0) {
+    if (sum == 0) {
         sum = 1;
     }
     ret_status->base_share = (uint64_t)hr_mul_div((int64_t)whole, weights[regions->self], (int64_t)sum);
