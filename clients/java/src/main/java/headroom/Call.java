@@ -12,7 +12,7 @@ import java.util.concurrent.CompletableFuture;
  * One call over all its attempts. It decides from each outcome whether another attempt is safe and may help.
  *
  * <p>A call is in doubt if it was sent and nothing says that the node has not carried it out. It is then sent again
- * only if that cannot charge twice.
+ * only if it has an id, or if it cannot charge.
  */
 final class Call {
     /** It leaves room for a msgid and an id. A node closes the connection on more, which would look like an outage. */
@@ -21,6 +21,10 @@ final class Call {
     /** The parameters that a call can do without if a node is too old for them. */
     private static final Set<String> HINTS = Set.of("id_ttl_ms", "windows", "max_delay_ms", "other_path", "full_path",
             "other_full_path", "delay_left_ms");
+    /** How long a node remembers an id without id_ttl_ms. */
+    private static final long DEFAULT_ID_TTL_MS = 60_000;
+    /** The time that a request is given to reach the node before its id expires. */
+    private static final long TRANSIT_MS = 500;
     private static final SecureRandom RANDOM = new SecureRandom();
 
     final Method method;
@@ -33,6 +37,8 @@ final class Call {
     boolean repeatable;
     boolean resendsToken;
     boolean done;
+    /** The real time after which it must not be sent. */
+    long sendBy = Long.MAX_VALUE;
     Fields result;
     /** The latest one, or null with a result. */
     HeadroomException error;
@@ -61,6 +67,16 @@ final class Call {
         error = cause;
         inDoubt |= mayHaveRun;
         done = mayHaveRun && !repeatable;
+    }
+
+    /**
+     * Follows the outcome of each attempt. An id expires in real time, which a pause of the JVM uses up though the
+     * timeout does not count it. A check is sent again even then, because the alternative is to fail open.
+     */
+    void limitResending(long sentAt) {
+        if (inDoubt && method != Method.CHECK && params.containsKey("id") && sendBy == Long.MAX_VALUE) {
+            sendBy = sentAt + (long) params.getOrDefault("id_ttl_ms", DEFAULT_ID_TTL_MS) - TRANSIT_MS;
+        }
     }
 
     /** Records a node's answer. Unless the call is done then, another attempt may help. */

@@ -72,12 +72,14 @@ final class Connection {
     }
 
     /** The outcome comes in a task of its own. */
-    void send(String method, Map<String, ?> params, long patienceMs, long timeLeftMs, Consumer<Exchange> onOutcome) {
+    Exchange send(String method, Map<String, ?> params, long patienceMs, long timeLeftMs,
+            Consumer<Exchange> onOutcome) {
         lastMsgid = lastMsgid % 0xffff_fffeL + 1;
         byte[] request = Wire.encode(lastMsgid, method, params);
         Exchange exchange = new Exchange(lastMsgid, request, loop.waitedMs(), patienceMs, timeLeftMs, onOutcome);
         waiting.put(exchange.msgid, exchange);
         unsent.add(exchange);
+        return exchange;
     }
 
     boolean isWaiting() {
@@ -172,10 +174,16 @@ final class Connection {
 
     private ByteBuffer nextBatch() {
         ByteArrayOutputStream batch = new ByteArrayOutputStream(256);
+        long now = Threads.nowMs();
         while (batch.size() < BATCH_BYTES && !unsent.isEmpty()) {
             Exchange exchange = unsent.remove();
-            exchange.sent = true;
-            batch.writeBytes(exchange.request);
+            if (now > exchange.sendBy) {
+                finish(exchange, Outcome.EXPIRED, "the call may have been carried out, and its id has expired");
+            } else {
+                exchange.sent = true;
+                exchange.sentAt = now;
+                batch.writeBytes(exchange.request);
+            }
         }
         return ByteBuffer.wrap(batch.toByteArray());
     }

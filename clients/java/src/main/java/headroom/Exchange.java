@@ -11,7 +11,9 @@ final class Exchange {
         /** The node has sent nothing for too long. */
         SILENT,
         /** The node is answering, but the call's time is over. */
-        LATE
+        LATE,
+        /** The request was not sent, because its id may have expired. */
+        EXPIRED
     }
 
     final long msgid;
@@ -22,8 +24,12 @@ final class Exchange {
     final long deadlineMs;
     final Consumer<Exchange> onOutcome;
 
+    /** The real time after which the request must not be sent. */
+    long sendBy = Long.MAX_VALUE;
     /** Whether the node may have got the request. */
     boolean sent;
+    /** In real time. */
+    long sentAt;
     Outcome outcome;
     long finishedMs;
     Wire.Response response;

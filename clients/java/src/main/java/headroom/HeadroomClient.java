@@ -16,7 +16,7 @@ import java.util.stream.Collectors;
  * Talks to the nodes of one region. It moves to another node when one fails, and its retries charge once. Make one and
  * share it: it has one I/O thread, and at most one connection to each node.
  *
- * <p>A call that fails throws a {@link HeadroomException}. The blocking calls end within their timeout and ignore
+ * <p>A call that fails throws a {@link HeadroomException}. The blocking calls have a timeout and ignore
  * interrupts, so that an interrupt cannot admit a request. The {@code Async} calls never block. Their futures complete
  * on a small pool of the library, never on the I/O thread; give a continuation that blocks an executor of its own.
  */
@@ -202,13 +202,13 @@ public final class HeadroomClient implements AutoCloseable {
         });
     }
 
-    /** Returns null if the error stands. A full node is no outage, because end users can fill it. */
+    /** Returns null if the error stands. A full node or queue is no outage, because end users can fill it. */
     private Decision applyFailMode(HeadroomException error) {
         if (!error.isUnavailable() || failMode == FailMode.THROW) {
             return null;
         }
         if (error.code() == Code.RESOURCE_EXHAUSTED) {
-            settings.warnings().warn("denying, because a node is full", error.getMessage());
+            settings.warnings().warn("denying, because a node or the client is full", error.getMessage());
             return Decision.ofFullNode();
         }
         settings.warnings().warn(failMode == FailMode.OPEN ? "failing open" : "failing closed", error.getMessage());

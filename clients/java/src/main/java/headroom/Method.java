@@ -32,7 +32,7 @@ enum Method {
     Map<String, Object> paramsOf(Request request) {
         Map<String, Object> params = new HashMap<>(request.params());
         params.keySet().retainAll(keys);
-        if (!keys.contains("lease")) {
+        if (!isForLease()) {
             params.put("attributes", request.attributes().isEmpty() ? NO_ATTRIBUTES : request.attributes());
         }
         if (this == CHECK) {
@@ -42,6 +42,10 @@ enum Method {
             params.putIfAbsent("cost", 1L);
         }
         return params;
+    }
+
+    boolean isForLease() {
+        return keys.contains("lease");
     }
 
     boolean isIdempotent() {

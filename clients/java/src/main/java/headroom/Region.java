@@ -2,6 +2,8 @@ package headroom;
 
 import headroom.Exchange.Outcome;
 import headroom.HeadroomException.Code;
+import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -11,8 +13,17 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
-/** The configured nodes, and the failover among them. All but submit and close run on the {@link EventLoop}. */
+/**
+ * The configured nodes, and the failover among them. All but submit and close run on the {@link EventLoop}.
+ *
+ * <p>Only so many calls are active at a time, and the others wait in a queue. A call's timeout starts when it leaves
+ * the queue, so a burst is not taken for an outage.
+ */
 final class Region {
+    static final int MAX_ACTIVE_CALLS = 1024;
+    /** Active or queued. Calls for leases are never turned away. */
+    static final int MAX_CALLS = 65_536;
+
     /** Clients go back to their first node, so that load evens out after restarts. */
     private static final long RETURN_AFTER_MS = 30_000;
     /** Degraded answers that were under way must not move the client round the ring. */
@@ -32,6 +43,10 @@ final class Region {
     private final EventLoop loop;
     private final Set<CompletableFuture<Fields>> underWay = ConcurrentHashMap.newKeySet();
     private boolean closed;
+
+    private final Deque<Call> queue = new ArrayDeque<>();
+    private int activeCalls;
+    private long answeredCalls;
 
     private Node current;
     private long returnAt = Threads.nowMs();
@@ -55,10 +70,14 @@ final class Region {
             if (closed) {
                 return CompletableFuture.failedFuture(new HeadroomException(Code.CLOSED, "the client is closed"));
             }
+            if (underWay.size() >= MAX_CALLS && !call.method.isForLease()) {
+                return CompletableFuture.failedFuture(new HeadroomException(Code.RESOURCE_EXHAUSTED,
+                        "the client's queue is full: " + MAX_CALLS + " calls are under way"));
+            }
             underWay.add(call.future);
         }
         call.future.whenComplete((result, error) -> underWay.remove(call.future));
-        loop.execute(new Attempts(call)::begin);
+        loop.execute(() -> enqueue(call));
         return call.future;
     }
 
@@ -69,6 +88,33 @@ final class Region {
         }
         CompletableFuture.allOf(underWay.toArray(CompletableFuture<?>[]::new)).exceptionally(error -> null).join();
         loop.stop();
+    }
+
+    private void enqueue(Call call) {
+        if (call.method.isForLease()) {
+            queue.addFirst(call); // A lease must not expire behind a burst.
+        } else {
+            queue.addLast(call);
+        }
+        activate();
+    }
+
+    private void activate() {
+        while (activeCalls < MAX_ACTIVE_CALLS && !queue.isEmpty()) {
+            Call call = queue.remove();
+            activeCalls++;
+            call.future.whenCompleteAsync((result, error) -> {
+                activeCalls--;
+                activate();
+            }, loop);
+            new Attempts(call).begin();
+        }
+    }
+
+    private void failQueued(HeadroomException error) {
+        while (!queue.isEmpty()) {
+            queue.remove().future.completeExceptionally(error);
+        }
     }
 
     /** Returns the next node of the ring, but one to pass over only if all are. */
@@ -109,6 +155,7 @@ final class Region {
     private final class Attempts {
         private final Call call;
         private final long startedAt = Threads.nowMs();
+        private final long answeredBefore = answeredCalls;
         private final Set<Node> failed = new HashSet<>();
         private Node node;
         private int refusals;
@@ -145,18 +192,23 @@ final class Region {
             }
             // What cannot be sent again gains nothing from giving up early.
             long patienceMs = call.repeatable ? settings.patienceMs() : 2 * settings.patienceMs();
-            node.connection.send(call.method.wireName, call.params, patienceMs, call.timeLeftMs, this::onOutcome);
+            Exchange exchange = node.connection.send(call.method.wireName, call.params, patienceMs, call.timeLeftMs,
+                    this::onOutcome);
+            exchange.sendBy = call.sendBy;
         }
 
         private void onOutcome(Exchange exchange) {
             call.timeLeftMs = exchange.deadlineMs - exchange.finishedMs;
             if (exchange.outcome == Outcome.ANSWERED) {
-                onAnswer(exchange.response);
+                onAnswer(exchange);
                 return;
             }
             String problem = node.endpoint + ": " + exchange.problem;
             call.fail(new HeadroomException(Code.UNAVAILABLE, problem), exchange.sent);
-            if (exchange.outcome == Outcome.SILENT) {
+            call.limitResending(exchange.sentAt);
+            if (exchange.outcome == Outcome.EXPIRED) {
+                call.done = true;
+            } else if (exchange.outcome == Outcome.SILENT) {
                 node.passOverUntil = Threads.nowMs() + PASS_OVER_MS;
                 leave(problem);
             } else if (exchange.outcome == Outcome.BROKEN) {
@@ -166,11 +218,15 @@ final class Region {
             attempt();
         }
 
-        private void onAnswer(Wire.Response response) {
+        private void onAnswer(Exchange exchange) {
             node.problem = null;
             outage = null;
             refusals = 0;
-            call.answer(response);
+            call.answer(exchange.response);
+            call.limitResending(exchange.sentAt);
+            if (call.done) {
+                answeredCalls++;
+            }
             if (call.done || !call.error.isTransient()) {
                 attempt();
                 return;
@@ -203,6 +259,9 @@ final class Region {
                 outage = new HeadroomException(Code.UNAVAILABLE, problems);
                 probeAt = now + Math.min(Math.max(now - startedAt, MIN_OUTAGE_MS), MAX_OUTAGE_MS);
                 call.error = outage;
+            }
+            if (call.method == Method.CHECK && !call.done && answeredCalls == answeredBefore) {
+                failQueued(call.error); // No call gets through, and each would wait out a timeout in its turn.
             }
             if (call.error != null) {
                 call.future.completeExceptionally(call.error);
