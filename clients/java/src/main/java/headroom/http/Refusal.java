@@ -16,12 +16,18 @@ public final class Refusal extends RuntimeException {
     private final int status;
     private final String moreJson;
     private final Map<String, String> headers;
+    private final boolean isByRule;
 
     private Refusal(int status, String detail, String moreJson, Map<String, String> headers) {
+        this(status, detail, moreJson, headers, false);
+    }
+
+    private Refusal(int status, String detail, String moreJson, Map<String, String> headers, boolean isByRule) {
         super(detail, null, false, false);
         this.status = status;
         this.moreJson = moreJson;
         this.headers = headers;
+        this.isByRule = isByRule;
     }
 
     static Refusal invalid(String detail) {
@@ -44,7 +50,7 @@ public final class Refusal extends RuntimeException {
             more += member("reason", Bytes.lower(decision.reason().name()));
         }
         return switch (decision.reason()) {
-            case RULE -> new Refusal(403, "denied by the rule " + name, more, headers);
+            case RULE -> new Refusal(403, "denied by the rule " + name, more, headers, !decision.degraded());
             case FULL -> new Refusal(429, "the rate limiter has no room for this request", more, headers);
             default -> new Refusal(429, "over the limit " + name, more, headers);
         };
@@ -52,6 +58,11 @@ public final class Refusal extends RuntimeException {
 
     public int status() {
         return status;
+    }
+
+    /** Whether it is by a deny rule, or by a require_limit rule that found no limit. A node does not tell which. */
+    public boolean isByRule() {
+        return isByRule;
     }
 
     public Map<String, String> headers() {

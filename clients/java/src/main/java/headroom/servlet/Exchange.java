@@ -36,6 +36,7 @@ public final class Exchange {
     private volatile boolean isInFilter;
     private volatile boolean isListening;
     private volatile boolean isRefused;
+    private volatile boolean isReplaced;
     private volatile boolean hasFailed;
     private volatile boolean hasHungUp;
 
@@ -78,15 +79,15 @@ public final class Exchange {
         return refusal;
     }
 
-    /** Answers with the refusal, unless that is null. Returns whether the request may go on. */
+    /**
+     * Answers with the refusal, unless that is null. Returns whether the request may go on. The answer may be a
+     * filter's wrapper, which passes the refusal on only later.
+     */
     public boolean enforce(Refusal refusal, HttpServletResponse answer) throws IOException {
         if (refusal != null) {
             deferredCheck = null;
-            try {
-                write(refusal, answer);
-            } finally {
-                isRefused = true;
-            }
+            isRefused = true;
+            write(refusal, answer);
         }
         return !isRefused;
     }
@@ -110,9 +111,10 @@ public final class Exchange {
         Refusal refusal = check == null ? null : check.apply(status);
         if (refusal != null) {
             isRefused = true;
+            isReplaced = true;
             replaceAnswer(refusal);
         }
-        return !isRefused;
+        return !isReplaced;
     }
 
     public boolean isRefused() {
@@ -125,6 +127,10 @@ public final class Exchange {
         int status = hasFailed && !hasHungUp ? HttpServletResponse.SC_INTERNAL_SERVER_ERROR : response.getStatus();
         admission.end(status, hasHungUp).join();
         admission.release();
+    }
+
+    boolean isReplaced() {
+        return isReplaced;
     }
 
     /** Unless the caller has left: then the slots last as long as the handler. */
@@ -198,6 +204,7 @@ public final class Exchange {
             received = (HttpServletRequest) wrapper.getRequest();
         }
         Map<String, List<String>> headers = headersOf(request);
+        headers.putIfAbsent("Host", List.of(received.getServerName())); // HTTP/2 has :authority in its place.
         return new Incoming(request.getMethod(), received.getRequestURI(), request.getRequestURI(),
                 request.getContextPath(), mount, Objects.toString(request.getQueryString(), ""), headers,
                 received.getRemoteAddr(), received == request ? headers : headersOf(received));

@@ -149,7 +149,7 @@ final class WatchedResponse extends HttpServletResponseWrapper {
 
     @Override
     public PrintWriter getWriter() throws IOException {
-        PrintWriter writer = exchange.isRefused() ? new PrintWriter(Writer.nullWriter()) : super.getWriter();
+        PrintWriter writer = exchange.isReplaced() ? new PrintWriter(Writer.nullWriter()) : super.getWriter();
         containerWriter = writer;
         return new PrintWriter(new Writer() {
             @Override

@@ -7,6 +7,7 @@ import headroom.http.Route;
 import headroom.servlet.Exchange;
 import headroom.servlet.Identity;
 import jakarta.servlet.DispatcherType;
+import jakarta.servlet.Filter;
 import jakarta.servlet.FilterChain;
 import jakarta.servlet.ServletException;
 import jakarta.servlet.ServletRequest;
@@ -18,6 +19,7 @@ import jakarta.servlet.http.HttpUpgradeHandler;
 import java.io.IOException;
 import java.security.Principal;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.web.servlet.DispatcherServletAutoConfiguration;
@@ -35,6 +37,11 @@ import org.springframework.web.cors.CorsUtils;
 final class Limiter {
     private static final boolean HAS_SECURITY = ClassUtils.isPresent(
             "org.springframework.security.core.context.SecurityContextHolder", Limiter.class.getClassLoader());
+    private static final String OPEN_RULE = Limiter.class.getName() + ".openRule";
+    private static final String KEPT_IDENTITY = Limiter.class.getName() + ".keptIdentity";
+
+    private record KeptIdentity(Map<String, String> attributes) {
+    }
 
     private final Gate gate;
     private final String mount;
@@ -65,6 +72,36 @@ final class Limiter {
         });
     }
 
+    /**
+     * Checks the limits by address. A require_limit rule sees only those, and the limit that it asks for may need the
+     * user. So a rule's denial is left to the later check.
+     */
+    Filter addressFilter(Gate addressGate) {
+        return (servletRequest, servletResponse, chain) -> {
+            HttpServletRequest request = (HttpServletRequest) servletRequest;
+            Exchange.filter(request, (HttpServletResponse) servletResponse, (same, response) -> {
+                Exchange exchange = Exchange.of(request);
+                Refusal refusal = exchange.check(addressGate, request, "", Map.of(), Route.UNDECLARED);
+                if (refusal != null && refusal.isByRule()) {
+                    request.setAttribute(OPEN_RULE, true);
+                    chain.doFilter(request, response);
+                } else if (exchange.enforce(refusal, (HttpServletResponse) response)) {
+                    chain.doFilter(request, response);
+                }
+            });
+        };
+    }
+
+    /** It comes right after Spring Security, for requests that a later filter answers. */
+    void identityFilter(ServletRequest request, ServletResponse response, FilterChain chain)
+            throws IOException, ServletException {
+        try {
+            chain.doFilter(request, response);
+        } finally {
+            keepIdentity((HttpServletRequest) request);
+        }
+    }
+
     void lastFilter(ServletRequest servletRequest, ServletResponse response, FilterChain chain)
             throws IOException, ServletException {
         HttpServletRequest request = (HttpServletRequest) servletRequest;
@@ -83,7 +120,18 @@ final class Limiter {
             if (!exchange.isRefused()) { // As by Handshake.
                 throw failure;
             }
+        } finally {
+            keepIdentity(request);
         }
+    }
+
+    /** Leaves a request unchecked, unless a rule has denied its check by address. */
+    boolean exempt(HttpServletRequest request, HttpServletResponse response) throws IOException {
+        if (request.getAttribute(OPEN_RULE) != null) {
+            return admit(request, response, new Route(0L, List.of()));
+        }
+        Exchange.of(request).defer(null);
+        return true;
     }
 
     /** Makes the check, and answers if it refuses. */
@@ -99,8 +147,17 @@ final class Limiter {
             if (status >= 200 && status < 300 && !CorsUtils.isPreFlightRequest(request)) {
                 answeredEarly.log(request.getRequestURI());
             }
-            return check(request, identify(request, false), Route.UNDECLARED);
+            Map<String, String> attributes = request.getAttribute(KEPT_IDENTITY) instanceof KeptIdentity kept
+                    ? kept.attributes : identify(request, false);
+            return check(request, attributes, Route.UNDECLARED);
         });
+    }
+
+    /** After an exception or an answer without a body, the check comes when the filters have forgotten the user. */
+    private void keepIdentity(HttpServletRequest request) {
+        if (Exchange.of(request).hasDeferredCheck() && request.getAttribute(KEPT_IDENTITY) == null) {
+            request.setAttribute(KEPT_IDENTITY, new KeptIdentity(identify(request, false)));
+        }
     }
 
     private Refusal check(HttpServletRequest request, Map<String, String> attributes, Route route) {

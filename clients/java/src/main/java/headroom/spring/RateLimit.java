@@ -23,6 +23,6 @@ public @interface RateLimit {
     /** The only limits that apply, beside those of the property headroom.limits. If neither names any, all apply. */
     String[] limits() default {};
 
-    /** Leaves requests unchecked, except by the property headroom.address-limits. */
+    /** Leaves requests unchecked, except as the property headroom.address-limits says. */
     boolean exempt() default false;
 }

@@ -7,8 +7,9 @@ import jakarta.servlet.DispatcherType;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
-import java.lang.reflect.Method;
-import java.util.HashSet;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Set;
 import org.springframework.beans.factory.ListableBeanFactory;
@@ -48,10 +49,10 @@ final class RateLimitInterceptor implements HandlerInterceptor, WebMvcConfigurer
 
     private final Limiter limiter;
     private final ListableBeanFactory beans;
-    private final Set<Method> controllers = new HashSet<>();
+    /** The handlers of the mappings that have the second place. Another mapping may have equal ones. */
+    private final Set<HandlerMethod> controllers = Collections.newSetFromMap(new IdentityHashMap<>());
     private final LayoutWarning missed = new LayoutWarning("a @RateLimit does not count, because its request was "
             + "checked earlier; put it on the handler that forwards, and use only Spring Boot's DispatcherServlet");
-    private boolean hasSecondPlace;
 
     RateLimitInterceptor(Limiter limiter, ListableBeanFactory beans) {
         this.limiter = limiter;
@@ -64,7 +65,7 @@ final class RateLimitInterceptor implements HandlerInterceptor, WebMvcConfigurer
             public boolean preHandle(HttpServletRequest request, HttpServletResponse response, Object handler)
                     throws IOException {
                 boolean waits = handler instanceof HandlerMethod method && Exchange.of(request) != null
-                        && controllers.contains(method.getMethod());
+                        && controllers.contains(originOf(method));
                 return waits || RateLimitInterceptor.this.preHandle(request, response, handler);
             }
 
@@ -82,15 +83,15 @@ final class RateLimitInterceptor implements HandlerInterceptor, WebMvcConfigurer
     @Override
     public void addInterceptors(InterceptorRegistry registry) {
         registry.addInterceptor(this).order(Ordered.LOWEST_PRECEDENCE);
-        hasSecondPlace = true;
     }
 
     @Override
     public void afterSingletonsInstantiated() {
-        beans.getBeansOfType(RequestMappingHandlerMapping.class).forEach((name, mapping) -> {
+        beans.getBeansOfType(RequestMappingHandlerMapping.class).values().forEach(mapping -> {
             mapping.getHandlerMethods().values().forEach(RateLimitInterceptor::declarationOf); // Fails for a bad one.
-            if (hasSecondPlace && name.equals("requestMappingHandlerMapping")) {
-                mapping.getHandlerMethods().values().forEach(handler -> controllers.add(handler.getMethod()));
+            HandlerInterceptor[] interceptors = mapping.getAdaptedInterceptors();
+            if (interceptors != null && Arrays.asList(interceptors).contains(this)) {
+                mapping.getHandlerMethods().values().forEach(handler -> controllers.add(originOf(handler)));
             }
         });
     }
@@ -107,11 +108,7 @@ final class RateLimitInterceptor implements HandlerInterceptor, WebMvcConfigurer
         }
         Declaration declared = CorsUtils.isPreFlightRequest(request) ? Declaration.NONE : declarationOf(handler);
         request.setAttribute(DECLARATION, declared);
-        if (declared.isExempt) {
-            exchange.defer(null);
-            return true;
-        }
-        return limiter.admit(request, response, declared.route);
+        return declared.isExempt ? limiter.exempt(request, response) : limiter.admit(request, response, declared.route);
     }
 
     /** There is no second check. But a forward from an exempt handler to a declared one causes the first. */
@@ -129,6 +126,12 @@ final class RateLimitInterceptor implements HandlerInterceptor, WebMvcConfigurer
         }
         missed.log(handler);
         return false;
+    }
+
+    /** The object that a mapping made when it found the method. A request gets a copy of it. */
+    private static HandlerMethod originOf(HandlerMethod handler) {
+        HandlerMethod source = handler.getResolvedFromHandlerMethod();
+        return source == null ? handler : originOf(source);
     }
 
     private static Declaration declarationOf(Object handler) {

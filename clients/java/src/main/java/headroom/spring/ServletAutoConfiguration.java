@@ -1,10 +1,10 @@
 package headroom.spring;
 
 import headroom.HeadroomClient;
+import headroom.Warnings;
 import headroom.http.Gate;
 import headroom.http.Settings;
 import headroom.servlet.Identity;
-import headroom.servlet.RateLimitFilter;
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
 import org.springframework.beans.factory.ListableBeanFactory;
@@ -14,11 +14,14 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
 import org.springframework.boot.autoconfigure.security.SecurityProperties;
+import org.springframework.boot.autoconfigure.web.ServerProperties;
+import org.springframework.boot.cloud.CloudPlatform;
 import org.springframework.boot.web.servlet.FilterRegistrationBean;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
+import org.springframework.util.StringUtils;
 import org.springframework.web.servlet.handler.MappedInterceptor;
 
 /** Limits every request of a servlet application. */
@@ -28,7 +31,10 @@ import org.springframework.web.servlet.handler.MappedInterceptor;
 public class ServletAutoConfiguration {
     @Bean
     Limiter headroomLimiter(HeadroomClient client, HeadroomProperties properties, Environment environment,
-            ObjectProvider<Plans> plans, ObjectProvider<Identity> identity) {
+            ObjectProvider<Plans> plans, ObjectProvider<Identity> identity, ObjectProvider<ServerProperties> server) {
+        if (properties.trustedProxies() != null || properties.attributes().containsKey("ip")) {
+            server.ifAvailable(settings -> warnOfContainerProxies(settings, environment));
+        }
         String mount = environment.getProperty("spring.mvc.servlet.path", "").replaceAll("/+$", "");
         return new Limiter(new Gate(client, properties.settings()), mount,
                 !properties.attributes().containsKey("user"), plans, identity);
@@ -42,21 +48,45 @@ public class ServletAutoConfiguration {
     }
 
     @Bean
-    FilterRegistrationBean<Filter> headroomAddressFilter(HeadroomClient client, HeadroomProperties properties,
-            Environment environment) {
+    FilterRegistrationBean<Filter> headroomAddressFilter(Limiter limiter, HeadroomClient client,
+            HeadroomProperties properties, Environment environment) {
         Settings settings = properties.settings().cost(1).report(false)
                 .limits(properties.addressLimits().toArray(String[]::new));
-        int securityOrder = environment.getProperty("spring.security.filter.order", Integer.class,
-                SecurityProperties.DEFAULT_FILTER_ORDER);
-        FilterRegistrationBean<Filter> address = register("address", new RateLimitFilter(client, settings),
-                Math.max(securityOrder, Ordered.HIGHEST_PRECEDENCE + 1) - 1);
+        FilterRegistrationBean<Filter> address = register("address", limiter.addressFilter(new Gate(client, settings)),
+                Math.max(securityOrder(environment), Ordered.HIGHEST_PRECEDENCE + 1) - 1);
         address.setEnabled(!properties.addressLimits().isEmpty());
         return address;
     }
 
     @Bean
+    FilterRegistrationBean<Filter> headroomIdentityFilter(Limiter limiter, Environment environment) {
+        return register("identity", limiter::identityFilter,
+                Math.min(securityOrder(environment), Ordered.LOWEST_PRECEDENCE - 1) + 1);
+    }
+
+    @Bean
     FilterRegistrationBean<Filter> headroomLastFilter(Limiter limiter) {
         return register("last", limiter::lastFilter, Ordered.LOWEST_PRECEDENCE);
+    }
+
+    private static int securityOrder(Environment environment) {
+        return environment.getProperty("spring.security.filter.order", Integer.class,
+                SecurityProperties.DEFAULT_FILTER_ORDER);
+    }
+
+    /** Under these conditions, Spring Boot lets the container replace the peer's address before any filter runs. */
+    private static void warnOfContainerProxies(ServerProperties server, Environment environment) {
+        CloudPlatform platform = CloudPlatform.getActive(environment);
+        boolean isNative = server.getForwardHeadersStrategy() == null
+                ? platform != null && platform.isUsingForwardHeaders()
+                : server.getForwardHeadersStrategy() == ServerProperties.ForwardHeadersStrategy.NATIVE;
+        ServerProperties.Tomcat.Remoteip valve = server.getTomcat().getRemoteip();
+        if (isNative || StringUtils.hasText(valve.getRemoteIpHeader())
+                || StringUtils.hasText(valve.getProtocolHeader())) {
+            new Warnings().warn("the container believes X-Forwarded-For from private peers, whatever "
+                    + "headroom.trusted-proxies and headroom.attributes.ip say",
+                    "set server.forward-headers-strategy to none or framework, and no server.tomcat.remoteip.*");
+        }
     }
 
     private static FilterRegistrationBean<Filter> register(String name, Filter filter, int order) {
