@@ -31,10 +31,13 @@ import reactor.netty.http.server.HttpServerRequest;
  * WebFilter puts this in the subscriber's context.
  */
 final class Exchange {
+    private record Admitted(Map<String, String> identity, Route route) {
+    }
+
     private final ServerHttpRequest request;
     private final ServerHttpResponse response;
     private final Admission admission = new Admission();
-    private final Set<Map<String, String>> admitted = ConcurrentHashMap.newKeySet();
+    private final Set<Admitted> admitted = ConcurrentHashMap.newKeySet();
     private volatile CompletableFuture<?> lastCheck = CompletableFuture.completedFuture(null);
     private boolean hasEnded;
 
@@ -55,14 +58,14 @@ final class Exchange {
 
     /** A request that a Retry filter sends through the limiter again has paid already. */
     synchronized Mono<Response> check(Gate gate, Map<String, String> identity, Route route) {
-        if (hasEnded || admitted.contains(identity)) {
+        if (hasEnded || admitted.contains(new Admitted(identity, route))) {
             return Mono.just(new Response(!hasEnded, Map.of()));
         }
         CompletableFuture<Optional<Refusal>> check = gate.check(read(), identity, route, admission);
         lastCheck = check;
         return Mono.fromFuture(check, true).map(refusal -> {
             if (refusal.isEmpty()) {
-                admitted.add(identity);
+                admitted.add(new Admitted(identity, route));
             } else if (refusal.get().status() != HttpStatus.TOO_MANY_REQUESTS.value()) {
                 // The filter has one status for all refusals.
                 response.beforeCommit(() -> Mono.fromRunnable(() -> response.setRawStatusCode(refusal.get().status())));

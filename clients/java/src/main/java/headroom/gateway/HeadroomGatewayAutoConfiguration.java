@@ -3,10 +3,12 @@ package headroom.gateway;
 import headroom.HeadroomClient;
 import headroom.spring.ClientAutoConfiguration;
 import headroom.spring.HeadroomProperties;
+import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
+import org.springframework.cloud.gateway.filter.factory.RequestRateLimiterGatewayFilterFactory;
 import org.springframework.cloud.gateway.support.ConfigurationService;
 import org.springframework.context.annotation.Bean;
 import org.springframework.web.server.WebFilter;
@@ -26,6 +28,18 @@ public class HeadroomGatewayAutoConfiguration {
             throw new IllegalArgumentException("headroom.address-limits is for servlet applications, not a gateway");
         }
         return new HeadroomRateLimiter(client, properties.settings(), configuration);
+    }
+
+    /** The gateway makes its factory even if there is another, and only one can have the filter's name. */
+    @Bean
+    static BeanPostProcessor headroomFilterFactoryReplacer() {
+        return new BeanPostProcessor() {
+            @Override
+            public Object postProcessAfterInitialization(Object bean, String name) {
+                return bean.getClass() == RequestRateLimiterGatewayFilterFactory.class
+                        ? new FilterFactory((RequestRateLimiterGatewayFilterFactory) bean) : bean;
+            }
+        };
     }
 
     @Bean

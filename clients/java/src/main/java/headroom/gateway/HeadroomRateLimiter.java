@@ -7,6 +7,8 @@ import headroom.http.Settings;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Pattern;
+import org.springframework.cloud.gateway.event.FilterArgsEvent;
 import org.springframework.cloud.gateway.filter.ratelimit.AbstractRateLimiter;
 import org.springframework.cloud.gateway.support.ConfigurationService;
 import reactor.core.publisher.Mono;
@@ -47,11 +49,37 @@ public final class HeadroomRateLimiter extends AbstractRateLimiter<HeadroomRateL
         }
     }
 
+    private static final Pattern UNKNOWN_ARGUMENT =
+            Pattern.compile("(?i)headroom\\.(?!(cost|key[-_]?attribute|limits(\\.\\d+|\\[\\d+])?)$).*");
+
     private final Gate gate;
 
     HeadroomRateLimiter(HeadroomClient client, Settings settings, ConfigurationService configuration) {
+        this(new Gate(client, settings), configuration);
+    }
+
+    private HeadroomRateLimiter(Gate gate, ConfigurationService configuration) {
         super(Config.class, "headroom", configuration);
-        gate = new Gate(client, settings);
+        this.gate = gate;
+    }
+
+    /** Returns a limiter for one filter, which is unaffected by the route's other filters. */
+    HeadroomRateLimiter forFilter(String routeId, Config config) {
+        HeadroomRateLimiter limiter = new HeadroomRateLimiter(gate, null);
+        limiter.getConfig().put(routeId, config);
+        return limiter;
+    }
+
+    /** An unknown argument is an error, because a misspelt one could weaken a limit. */
+    @Override
+    public void onApplicationEvent(FilterArgsEvent event) {
+        for (String name : event.getArgs().keySet()) {
+            if (UNKNOWN_ARGUMENT.matcher(name).matches()) {
+                throw new IllegalArgumentException("the route " + event.getRouteId() + " has the unknown argument "
+                        + name + "; there are headroom.cost, headroom.limits and headroom.key-attribute");
+            }
+        }
+        super.onApplicationEvent(event);
     }
 
     /** An empty key leaves the attribute to its sources, if it has any. */

@@ -1,0 +1,46 @@
+package headroom.gateway;
+
+import java.util.Objects;
+import org.springframework.cloud.gateway.filter.GatewayFilter;
+import org.springframework.cloud.gateway.filter.factory.RequestRateLimiterGatewayFilterFactory;
+
+/**
+ * The gateway's RequestRateLimiter, but each filter keeps its own arguments. The gateway gives them to the limiter by
+ * the route's id alone, so a route's last filter would switch off the others, and that of default-filters.
+ */
+final class FilterFactory extends RequestRateLimiterGatewayFilterFactory {
+    /** Those of a filter in a route's definition. A route in Java has a plain Config. */
+    public static final class Arguments extends Config {
+        private final HeadroomRateLimiter.Config headroom = new HeadroomRateLimiter.Config();
+
+        public HeadroomRateLimiter.Config getHeadroom() {
+            return headroom;
+        }
+    }
+
+    FilterFactory(RequestRateLimiterGatewayFilterFactory stock) {
+        super(stock.getDefaultRateLimiter(), stock.getDefaultKeyResolver());
+        setDenyEmptyKey(stock.isDenyEmptyKey());
+        setEmptyKeyStatusCode(stock.getEmptyKeyStatusCode());
+    }
+
+    @Override
+    public String name() {
+        return "RequestRateLimiter";
+    }
+
+    @Override
+    @SuppressWarnings("unchecked") // The gateway binds a new instance of it.
+    public Class<Config> getConfigClass() {
+        return (Class<Config>) (Class<?>) Arguments.class;
+    }
+
+    @Override
+    public GatewayFilter apply(Config config) {
+        Object limiter = Objects.requireNonNullElse(config.getRateLimiter(), getDefaultRateLimiter());
+        if (config instanceof Arguments arguments && limiter instanceof HeadroomRateLimiter shared) {
+            config.setRateLimiter(shared.forFilter(config.getRouteId(), arguments.headroom));
+        }
+        return super.apply(config);
+    }
+}
