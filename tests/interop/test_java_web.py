@@ -10,10 +10,12 @@ import os
 import pathlib
 import re
 import select
+import signal
 import subprocess
 import sys
 import tempfile
 import threading
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "conformance"))
@@ -24,6 +26,7 @@ README = (suite.ROOT / "clients" / "java" / "README.md").read_text(encoding="utf
 QUICK_START = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 THREADS = 200
 EXAMPLE_LINES_MAX = 20
+LOGS = {}  # by the processes that have not been asked for their threads
 MORE_LIMITS = """\
   - {name: per-key, key: api_key, rate: 1/d, burst: 100000, when: {route: shop}}
   - {name: files, key: api_key, rate: 20/d, when: {path: /file}}
@@ -77,12 +80,23 @@ def serve(stack, name, files, *arguments, **environment):
             ["java", *QUICK_START, f"-Djava.io.tmpdir={folder}", "-cp", classpath(name), *arguments], cwd=folder,
             env={**os.environ, **environment}, stdin=subprocess.DEVNULL, stdout=output, stderr=output))
     stack.callback(process.kill)
+    LOGS[process] = log
+    stack.callback(LOGS.pop, process, None)
 
     def port():
         assert process.poll() is None, log.read_text()
         return re.search(r"started on port (\d+)", log.read_text())
     cluster.until(f"{name} has started", port)
     return int(port()[1])
+
+
+def print_threads():
+    """Shows where a request hangs. A JVM prints its threads on SIGQUIT."""
+    for process in list(LOGS):
+        if log := LOGS.pop(process, None):
+            process.send_signal(signal.SIGQUIT)
+            time.sleep(2)
+            print(log.read_text(), file=sys.stderr, flush=True)
 
 
 class Caller:
@@ -96,7 +110,11 @@ class Caller:
 
     def get(self, path="/export"):
         self.connection.request("GET", path, headers=self.headers)
-        response = self.connection.getresponse()
+        try:
+            response = self.connection.getresponse()
+        except TimeoutError:
+            print_threads()
+            raise
         return response.status, response.read().decode()
 
     def statuses(self, times, path="/export"):
@@ -143,9 +161,10 @@ class Examples(unittest.TestCase):
                 self.assertEqual(self.runs() - before, 2 + 5 + 1)
 
     def test_no_handler_runs_after_the_gateway_s_429(self):
+        """The refusals are many, because one that is sent from outside the event loop can stall its connection."""
         before, key = self.runs(), suite.new_key()
         self.region.nodes[0].ask("check", attributes={"api_key": key, "route": "shop"}, cost=100000 - 4)
-        self.assertEqual(Caller(self.edge, f"pro-{key}", key=key).statuses(5), [200] * 2 + [429] * 3)
+        self.assertEqual(Caller(self.edge, f"pro-{key}", key=key).statuses(1002), [200] * 2 + [429] * 1000)
         self.assertEqual(self.runs() - before, 2 + 1)
 
     def test_the_gateway_s_only_event_loop_serves_while_a_check_waits(self):

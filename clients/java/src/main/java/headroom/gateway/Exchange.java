@@ -14,6 +14,8 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicReference;
 import org.springframework.cloud.gateway.filter.ratelimit.RateLimiter.Response;
 import org.springframework.http.HttpStatus;
 import org.springframework.http.HttpStatusCode;
@@ -24,6 +26,8 @@ import org.springframework.web.ErrorResponse;
 import org.springframework.web.server.ServerWebExchange;
 import org.springframework.web.server.WebFilterChain;
 import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Scheduler;
+import reactor.core.scheduler.Schedulers;
 import reactor.netty.http.server.HttpServerRequest;
 
 /**
@@ -63,7 +67,7 @@ final class Exchange {
         }
         CompletableFuture<Optional<Refusal>> check = gate.check(read(), identity, route, admission);
         lastCheck = check;
-        return Mono.fromFuture(check, true).map(refusal -> {
+        return Mono.fromFuture(check, true).publishOn(eventLoop()).map(refusal -> {
             if (refusal.isEmpty()) {
                 admitted.add(new Admitted(identity, route));
             } else if (refusal.get().status() != HttpStatus.TOO_MANY_REQUESTS.value()) {
@@ -82,6 +86,14 @@ final class Exchange {
         int code = status == null ? HttpStatus.OK.value() : status.value();
         int outcome = hasHungUp && !response.isCommitted() ? HttpStatus.INTERNAL_SERVER_ERROR.value() : code;
         lastCheck.thenRun(() -> admission.end(outcome, hasHungUp));
+    }
+
+    /** A refusal that another thread sends can leave the connection's next request unanswered. */
+    private Scheduler eventLoop() {
+        AtomicReference<Executor> loop = new AtomicReference<>();
+        HttpServerRequest received = ServerHttpRequestDecorator.getNativeRequest(request);
+        received.withConnection(connection -> loop.set(connection.channel().eventLoop()));
+        return Schedulers.fromExecutor(loop.get());
     }
 
     /** Takes the address from the connection. With server.forward-headers-strategy, a client can choose Spring's. */
