@@ -82,8 +82,9 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
 
   /** The requests that have got to the plugin's first hook. */
   const arrived = new WeakMap<FastifyRequest, Deferral | undefined>();
-  /** The declarations whose routes have a hook of their own for the check. */
-  const hooked = new WeakSet<Route<FastifyRequest>>();
+  /** Marks, in its config, a route that has a hook of its own for this instance's check. */
+  const HOOKED = Symbol("headroom.hooked");
+  const isHooked = (request: FastifyRequest) => HOOKED in request.routeOptions.config;
 
   const check = (request: FastifyRequest, reply: FastifyReply, done: () => void, route?: Route<FastifyRequest>) => {
     arrived.get(request)?.cancel();
@@ -95,29 +96,22 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
   const routeOf = (request: FastifyRequest) =>
     Reflect.get(request.server, LAST) === middleware ? request.routeOptions.config.headroom : undefined;
 
-  /** Without a declaration, an early answer is left to a limiter by address, if there is one. */
-  const checksEarlyAnswer = (request: FastifyRequest, route: Route<FastifyRequest> | false | undefined) => {
-    if (route === false) return false;
-    if (route) return hook !== "onRequest" || hooked.has(route);
-    return hook !== "onRequest" && !middleware.isBehindOtherLimit(request.raw);
-  };
-
   if (!app.hasRequestDecorator("headroom")) app.decorateRequest("headroom");
   Reflect.set(app, LAST, middleware);
-  // A declared route is checked after its own hooks, which may authenticate.
+  // A route's own hooks may authenticate. It is checked after them if it is declared, or if `identify` is to see the user.
+  const waitsForUser = hook !== "onRequest" && typeof options.identify === "function";
   app.addHook("onRoute", function (options) {
-    if (!options.config?.headroom || Reflect.get(this, LAST) !== middleware) return;
-    const route = requireRoute(options.config.headroom);
+    const declared = options.config?.headroom;
+    if (declared === false || !(declared ?? waitsForUser) || Reflect.get(this, LAST) !== middleware) return;
+    const route = declared && requireRoute(declared);
     const own: onRequestHookHandler = (request, reply, done) => {
       check(request, reply, done, route);
     };
-    hooked.add(route);
-    Object.assign(options, { config: { ...options.config, headroom: route }, [hook]: [options[hook] ?? [], own].flat() });
+    Object.assign(options, { config: { ...options.config, [HOOKED]: true }, [hook]: [options[hook] ?? [], own].flat() });
   });
   app.addHook("onRequest", (request, reply, done) => {
-    const route = routeOf(request);
     arrived.set(request, undefined);
-    if (!checksEarlyAnswer(request, route)) {
+    if (routeOf(request) === false || (hook === "onRequest" && !isHooked(request))) {
       done();
       return;
     }
@@ -128,11 +122,12 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
   });
   app.addHook(hook as "onRequest", (request, reply, done) => {
     const route = routeOf(request);
-    if (route === false || (route && hooked.has(route))) {
+    if (route === false || isHooked(request)) {
       done();
       return;
     }
-    if (route && [options.identify, route.identify].some((identify) => typeof identify === "function")) {
+    const needsUser = route ? [options.identify, route.identify].some((one) => typeof one === "function") : waitsForUser;
+    if (needsUser && !request.is404 && Reflect.get(request.server, LAST) === middleware) {
       middleware.warnOnce(request.raw, request.url, `is checked before its route's own hooks, which may authenticate. ${CURE_OF_ORDER}`);
     }
     check(request, reply, done, route);

@@ -18,6 +18,7 @@ const node = await startNode(`limits:
   - {name: credits, key: api_key, when: {path: /paid}, rate: 0/s, overrides: [{when: {plan: pro}, rate: 50 per 366d}]}
   - {name: successes, key: api_key, when: {path: /refunded}, quota: 100/year, refund_on: [4xx]}
   - {name: tenants, key: tenant, rate: 2 per 366d}
+  - {name: all, when: {path: /guess}, rate: 1M/s}
   - {name: attempts, key: api_key, when: {path: /refunded}, quota: 100/year}
 `);
 after(node.stop);
@@ -121,14 +122,25 @@ for (const [name, start] of Object.entries(frameworks)) {
     assert.deepEqual(await repeated(3, port, "/paid", newCaller()), { 403: 3 });
   });
 
-  test(`${name}: with an async identify, redirects are limited, and other answers over a limit get a warning`, async (t) => {
-    for (const [status, expected, warnings] of [[302, { 302: 5, 429: 3 }, 0], [400, { 400: 8 }, 1]]) {
-      const logger = newLogger();
-      const port = await start(t, { ...own, logger, identify: async () => ({}) }, () => status);
-      assert.deepEqual(await repeated(8, port, "/guess", newCaller()), expected);
-      assert.equal(logger.warnings.length, warnings);
-    }
-  });
+  const nameOf = ({ user }) => ({ user: user?.name });
+  for (const [kind, identify] of Object.entries({ sync: nameOf, async: async (request) => nameOf(request) })) {
+    test(`${name}: guesses that change the attributes get one more try at most (${kind} identify)`, async (t) => {
+      for (const status of [302, 400, 403]) {
+        let [waiting, together] = [0, 1];
+        const port = await start(t, { client, identify }, async (request) => {
+          request.user = { name: `guess ${waiting++}` };
+          await until(() => waiting >= together);
+          return status;
+        });
+        assert.deepEqual(await repeated(10, port, "/guess", newCaller()), { [status]: 6, 429: 4 });
+        const caller = newCaller();
+        assert.deepEqual(await repeated(5, port, "/guess", caller), { [status]: 5 });
+        together = waiting + 10;
+        const responses = await Promise.all(Array.from({ length: 10 }, () => get(port, "/guess", caller)));
+        assert.deepEqual(counted(responses.map(({ statusCode }) => statusCode)), { [status]: 1, 429: 9 });
+      }
+    });
+  }
 
   test(`${name}: an early answer is refunded by its status, although its connection is closed`, async (t) => {
     const caller = newCaller();
@@ -209,14 +221,23 @@ for (const [name, start] of Object.entries(streams)) {
   });
 }
 
-test("Fastify: behind a limiter by address, a stranger's 401 spends nothing of a tenant", async (t) => {
+test("Fastify: wrong tokens are limited behind another limiter", async (t) => {
   const app = fastify();
-  const tenant = newCaller()["X-Api-Key"];
-  await app.register(plugin, { client, limits: ["address"] });
-  await app.register(plugin, { client, limits: ["tenants"], hook: "preHandler", identify: () => ({ tenant }) });
+  await app.register(plugin, { client, limits: ["all"] });
+  await app.register(plugin, { client, limits: ["address"], hook: "preHandler" });
   const port = await serveFastify(t, app.get("/guess", { onRequest: async (_request, reply) => reply.code(401).send() }, ok));
   assert.deepEqual(await repeated(7, port, "/guess", newCaller()), { 401: 5, 429: 2 });
-  assert.equal((await usage(client, { tenant })).tenants, 0);
+});
+
+test("Fastify: a limit by user applies to an undeclared route that authenticates in its own hook", async (t) => {
+  const logger = newLogger();
+  const signIn = async (request) => void (request.user = { name: request.headers["x-api-key"] });
+  const app = fastify().register(plugin, { ...own, logger, hook: "preHandler", identify: ({ user }) => ({ tenant: user?.name }) });
+  app.register(async (api) => void api.get("/route", { preHandler: signIn }, ok));
+  app.register(async (api) => void api.addHook("preHandler", signIn).get("/plugin", ok));
+  const port = await serveFastify(t, app);
+  for (const path of ["/route", "/plugin"]) assert.deepEqual(await repeated(5, port, path, newCaller()), { 200: 2, 429: 3 });
+  assert.deepEqual([await repeated(1, port, "/none", newCaller()), logger.warnings], [{ 404: 1 }, []]);
 });
 
 test("Fastify: a declared route that may be checked before its own authentication gets one warning", async (t) => {

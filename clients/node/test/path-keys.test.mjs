@@ -28,6 +28,12 @@ const frameworks = {
     serveFastify(t, routes(fastify({ routerOptions: { caseSensitive: false } }).register(plugin, options), "/v1")),
 };
 
+test("Express: dots do not make a spelling of a key a new counter", async (t) => {
+  const port = await serve(t, express5().use(headroom({ client })).use("/v1/customers/:id", ok));
+  assert.deepEqual(await repeated(3, port, "/v1/customers/Dots/cards"), { 200: 2, 429: 1 });
+  assert.deepEqual(await repeated(1, port, "/v1/customers/Dots/../DOTS/cards"), { 429: 1 });
+});
+
 for (const [place, [name, start]] of Object.entries(frameworks).entries()) {
   test(`${name}: overrides, refunds and usage find a key with capitals`, async (t) => {
     const customer = `cus_AbC${place}`;

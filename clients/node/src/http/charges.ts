@@ -41,11 +41,6 @@ async function ask(session: Session, params: Fields, answer = session.ask("check
   return { decision, error, params, askedAt, answeredAt: performance.now() };
 }
 
-/** True if a check has named its limits, and none of these. */
-function isApart({ params }: Checked, limits: readonly string[]): boolean {
-  return (params.limits as string[] | undefined)?.every((one) => !limits.includes(one)) ?? false;
-}
-
 function costOf({ cost = 1 }: Fields): number {
   return cost as number;
 }
@@ -146,11 +141,8 @@ export class Charges {
    * address before authentication, and that still counts.
    */
   undo(session: Session, limits: readonly string[] = []): Promise<void> {
-    return this.#giveBack(session, this.#charges.filter(({ limit, checked }) => limit.lease ?? !isApart(checked, limits)));
-  }
-
-  hasPaidApartFrom(limits: readonly string[]): boolean {
-    return this.#charges.some(({ limit, checked }) => limit.mode === "enforce" && isApart(checked, limits));
+    const isApart = ({ params }: Checked) => (params.limits as string[] | undefined)?.every((one) => !limits.includes(one));
+    return this.#giveBack(session, this.#charges.filter(({ limit, checked }) => limit.lease ?? !isApart(checked)));
   }
 
   /** Notes a check that has admitted the request. */

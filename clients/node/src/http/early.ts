@@ -11,6 +11,7 @@ import type { Decision, Limit } from "../decision.js";
 import { onEnd } from "./ending.js";
 
 const RETRY_AFTER_MS = 1000;
+const DENIALS_MAX = 4096;
 
 interface Tally {
   /** The open requests and the charges under way. The tally is dropped at 0. */
@@ -33,6 +34,21 @@ export interface Account {
 
 export class EarlyAnswers {
   readonly #byAddress = new Map<unknown, Tally>();
+  /** The limits that have denied an address's latest early answer, when that was checked with all its attributes. */
+  readonly #denials = new Set<string>();
+
+  noteCheck(ip: unknown, { allowed, decidedBy, limits }: Decision): void {
+    if (allowed) {
+      for (const { name } of limits) this.#denials.delete(denialOf(ip, name));
+      return;
+    }
+    if (this.#denials.size >= DENIALS_MAX) this.#denials.clear(); // That costs each address one more early answer.
+    this.#denials.add(denialOf(ip, decidedBy));
+  }
+
+  wasDenied(ip: unknown, limit: string | undefined): boolean {
+    return this.#denials.has(denialOf(ip, limit));
+  }
 
   open(ip: unknown, message: IncomingMessage, response: ServerResponse): Account {
     const tally = this.#byAddress.get(ip) ?? { users: 0, units: 0, charged: Promise.resolve() };
@@ -56,6 +72,10 @@ export class EarlyAnswers {
   }
 }
 
+function denialOf(ip: unknown, limit: string | undefined): string {
+  return `${String(ip)} ${limit ?? ""}`;
+}
+
 /** What a check of this cost would decide, if other requests have spent so many units since the peek. */
 export function afterSpending(peek: Decision, cost: number, spent: number): Decision {
   if (!peek.allowed) return peek;
@@ -72,18 +92,6 @@ export function afterSpending(peek: Decision, cost: number, spent: number): Deci
 
 export function isRefusalOfAuthentication(status: number): boolean {
   return status === 401 || status === 403;
-}
-
-/** Whether the caller has the attributes of the peek. That is unknown while the application's functions are pending. */
-export type Caller = "same" | "changed" | "unknown";
-
-/**
- * Authentication may have found a plan that the peek did not know, and the default plan must not deny a paying customer.
- * But wrong credentials must not be tried without end.
- */
-export function peekApplies(caller: Caller, status: number): boolean {
-  if (caller === "same" || status === 401) return true;
-  return caller === "unknown" && [302, 303, 403].includes(status);
 }
 
 /** True if the answer shows that the application has done what was asked. Middleware for CORS answers preflights. */

@@ -12,7 +12,7 @@ import { unknownKey } from "../rpc/wire.js";
 import { sleep } from "../time.js";
 import { type Reading, RequestReader, type Target } from "./attributes.js";
 import { Charges, type Checked, pathsOf } from "./charges.js";
-import { afterSpending, type Caller, EarlyAnswers, isServed, peekApplies } from "./early.js";
+import { afterSpending, EarlyAnswers, isServed } from "./early.js";
 import { hasEnded, onDelivery, onEnd, onStatus, onWorkEnd } from "./ending.js";
 import { responseHeaders } from "./headers.js";
 import { type HeaderSource, onFirstOutput } from "./output.js";
@@ -106,12 +106,12 @@ export class Middleware<Request> {
   }
 
   /**
-   * Prepares for an early answer (early.ts), for a request whose check comes later. `cure` is for the warnings about
-   * early answers that a limit cannot stop.
+   * Prepares for an early answer (early.ts), for a request whose check comes later. `cure` is for the warning about a
+   * request that is served before that.
    */
   async defer(exchange: Exchange<Request>, headers: HeaderSource, cure: string): Promise<Deferral> {
     const { message, response, target } = exchange;
-    let settle = await this.client.session.quietly("peek", this.#foresee(exchange, cure));
+    let settle = await this.client.session.quietly("peek", this.#foresee(exchange));
     const deferral = { cancel: () => (settle = undefined) };
     if (response.headersSent) return deferral; // The answer has begun, so nothing can replace it.
     onFirstOutput(response, headers, (status) => {
@@ -128,12 +128,6 @@ export class Middleware<Request> {
       return verdict;
     });
     return deferral;
-  }
-
-  /** True if an instance that names only other limits has applied one to the request, as by address. */
-  isBehindOtherLimit(message: IncomingMessage): boolean {
-    const { limits } = this.#default;
-    return limits !== undefined && this.#chargesOf(message).hasPaidApartFrom(limits);
   }
 
   /** For a request that authentication has refused before this instance could peek. */
@@ -211,7 +205,7 @@ export class Middleware<Request> {
   }
 
   /** Peeks as if the request's route declared nothing. */
-  async #foresee(exchange: Exchange<Request>, cure: string): Promise<Settle | undefined> {
+  async #foresee(exchange: Exchange<Request>): Promise<Settle | undefined> {
     const { request, message, response, target } = exchange;
     if (hasLostPeer(message)) return undefined;
     if (!isWellFormed(target.sent)) return () => ({ action: "refuse", ...MALFORMED });
@@ -220,15 +214,18 @@ export class Middleware<Request> {
     const read = ({ identity }: Terms) => this.#reader.read(message, peer, target, identity ?? undefined);
     const terms = await evaluate(this.#default, request);
     const { cost = 1 } = terms;
-    const account = this.#earlyAnswers.open(this.#reader.address(message, peer, target), message, response);
+    const ip = this.#reader.address(message, peer, target);
+    const account = this.#earlyAnswers.open(ip, message, response);
     await account.charged;
 
     let peeked: Reading | undefined;
+    let deniedBy: string | undefined;
     let verdictOf: () => Verdict | undefined = () => undefined;
     try {
       if (terms.identity !== null) {
         peeked = read(terms);
         const { decision } = await this.#ask(peeked, { cost, limits: terms.limits }, charges, "peek");
+        deniedBy = decision.decidedBy;
         verdictOf = () => verdictFor(charges.merge(afterSpending(decision, cost, account.unitsSince())), charges);
       }
     } catch (error) {
@@ -236,35 +233,28 @@ export class Middleware<Request> {
       if (isRefusal(error)) verdictOf = () => this.#refuseAfter(error, charges);
     }
 
-    const callerOf = (now: Terms | Promise<Terms>): Caller => {
-      if (now instanceof Promise) return "unknown";
+    const isSameCaller = (now: Terms | Promise<Terms>) => {
       try {
-        return isDeepStrictEqual(read(now), peeked) ? "same" : "changed";
+        return !(now instanceof Promise) && isDeepStrictEqual(read(now), peeked);
       } catch {
-        return "same"; // The peek could not read it either.
+        return true; // The peek could not read it either.
       }
     };
+    // Authentication may have found a plan that the peek did not know. So one answer at a time gets the benefit of the
+    // doubt, until its check shows that the limit denies this address's requests in any case.
+    const mayHavePlan = (now: Terms | Promise<Terms>, status: number) =>
+      status !== 401 && !isSameCaller(now) && account.unitsSince() === 0 && !this.#earlyAnswers.wasDenied(ip, deniedBy);
     return (status) => {
       const now = evaluate(this.#default, request);
-      const caller = callerOf(now);
-      const verdict = peekApplies(caller, status) ? verdictOf() : undefined;
-      const onDenial = () => {
-        if (caller !== "unknown" || peekApplies(caller, status)) return;
-        this.warnOnce(message, target.sent, `was over a limit, but got the application's answer before its check. ${cure}`);
-      };
-      charges.earlyCheck = this.#chargeAnswered(exchange, peer, now, onDenial);
+      const verdict = mayHavePlan(now, status) ? undefined : verdictOf();
+      charges.earlyCheck = this.#chargeAnswered(exchange, peer, now);
       account.add(verdict?.action === "refuse" ? 0 : cost, charges.earlyCheck);
       return verdict;
     };
   }
 
   /** The check of a request whose answer is being sent. It never fails, and waits no longer than for one node. */
-  #chargeAnswered(
-    exchange: Exchange<Request>,
-    peer: string | undefined,
-    terms: Terms | Promise<Terms>,
-    onDenial?: () => void,
-  ): Promise<void> {
+  #chargeAnswered(exchange: Exchange<Request>, peer: string | undefined, terms: Terms | Promise<Terms>): Promise<void> {
     const { message, response, target } = exchange;
     const { session } = this.client;
     // Once the check is over, a connection that was closed after the answer would look like a hang-up.
@@ -276,10 +266,9 @@ export class Middleware<Request> {
       if (identity === null) return;
       const charges = this.#chargesOf(message);
       const checked = await this.#check(this.#reader.read(message, peer, target, identity), { cost, limits }, charges);
+      this.#earlyAnswers.noteCheck(this.#reader.address(message, peer, target), checked.decision);
       if (!checked.decision.allowed) {
-        if (checked.decision.failure) return;
-        onDenial?.();
-        if (charges.isRefused) await charges.undo(session, limits);
+        if (charges.isRefused && !checked.decision.failure) await charges.undo(session, limits);
         return;
       }
       this.#keep(checked, charges, exchange);

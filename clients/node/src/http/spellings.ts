@@ -55,7 +55,8 @@ export class Spellings {
     const written = each(raw, (path) => normalPath(path));
     const withDots = each(raw, (path) => normalPath(path, true));
     const folded = this.#fold(written);
-    if (differ(withDots, written)) return [await this.#ask(folded, written, this.#fold(withDots)), folded];
+    // The routers take ".." for a name, so that reading has the key that the application sees.
+    if (differ(withDots, written)) return [await this.#ask(folded, withDots, this.#fold(withDots)), folded];
     if (differ(folded, written)) {
       const usual = await this.#askIfCovers(folded, written, written);
       if (usual) return [usual, folded];
