@@ -5,7 +5,7 @@
 uint32_t hr_incarnation_level(uint64_t incarnation)
 {
     uint32_t level = 0;
-    while (level < HR_REFUTATION_BITS && (incarnation >> (HR_REFUTATION_BITS - 1 - level) & 1) != 0) {
+    while (level < HR_PROTOCOL_LEVEL && (incarnation >> (HR_REFUTATION_BITS - 1 - level) & 1) != 0) {
         level++;
     }
     return level;

@@ -4,6 +4,10 @@
  * count. Nodes of every level relay it with each rumor, and it changes together with the generation. A level 0 node
  * counts from 0 and would need 2^19 refutations in one run to be misread; a level 1 node has 2^18, and so on.
  *
+ * A level above this build's reads as this build's. So the newest level has all counts that remain: level 6 has 2^14,
+ * as level 5 does. A further level must begin late in that range or travel elsewhere, since a node that has used up its
+ * refutations is taken for dead.
+ *
  * Pure. */
 #ifndef HR_GOSSIP_MESSAGE_PROTOCOL_LEVEL_H
 #define HR_GOSSIP_MESSAGE_PROTOCOL_LEVEL_H
