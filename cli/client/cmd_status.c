@@ -97,7 +97,8 @@ static enum hr_err print_unused_limits(struct hr_span result)
     for (struct hr_span limit; err == HR_OK && hr_items_next(&limits, &limit);) {
         err = print_unused_limit(limit);
     }
-    (void)fputs("A limit applies only to requests that have every attribute of its key, and meet its conditions.\n",
+    (void)fputs("A limit applies only to requests that have every attribute of its key, meet its conditions,\n"
+                "and name it if they have `limits`.\n",
                 stdout);
     return err;
 }

@@ -23,6 +23,7 @@ struct hr_resolver {
     const struct hr_access_rule *rule; /* that was found with `match`, or NULL */
     bool is_plain_by_file;             /* no rule applies, and no matched limit has terms */
     bool is_match_plain;               /* nor are there run-time overrides to look up */
+    bool is_match_noted;               /* all matched limits are noted as applied */
     uint64_t key_words[HR_KEY_TEXT_WORDS];
     struct hr_staged staged;
     struct hr_request_fault fault;
@@ -110,16 +111,23 @@ static bool has_own_key(const struct hr_match *match, const struct hr_limit *lim
     return has;
 }
 
+static void note_applied(struct hr_limiter *limiter, struct hr_version *version)
+{
+    version->last_applied = limiter->versions.generation;
+}
+
 HR_APART static enum hr_err match_uncached(struct hr_limiter *limiter, const struct hr_request *request)
 {
     struct hr_resolver *resolver = limiter->resolver;
     enum hr_err err = match_limits(limiter, request);
     bool is_plain = err == HR_OK && resolver->rule == NULL;
+    /* A load empties the cache, so a cached match has passed here. select_limits notes the limits that are named. */
+    resolver->is_match_noted = request->purpose < HR_FOR_RESET && request->limit_count == 0;
     for (uint32_t i = 0; i < resolver->match.count; i++) {
         uint32_t limit = resolver->match.limits[i];
         struct hr_version *version = hr_limiter_version(limiter, limit);
-        if (request->purpose < HR_FOR_RESET) { /* a load empties the cache, so a cached match has passed here */
-            version->last_applied = limiter->versions.generation;
+        if (resolver->is_match_noted) {
+            note_applied(limiter, version);
         }
         is_plain = is_plain && !version->has_terms && !has_own_key(&resolver->match, &limiter->set->limits[limit]);
     }
@@ -134,7 +142,8 @@ static inline enum hr_err match(struct hr_limiter *limiter, const struct hr_requ
 {
     struct hr_resolver *resolver = limiter->resolver;
     struct hr_match *match = &resolver->match;
-    if (request->names != 0 && request->names == resolver->match_names) {
+    if (request->names != 0 && request->names == resolver->match_names &&
+        (resolver->is_match_noted || request->limit_count > 0)) {
         match->attributes = request->attributes;
         return HR_OK;
     }
@@ -311,7 +320,11 @@ static enum hr_err select_limits(struct hr_limiter *limiter, struct hr_resolved 
     }
     uint32_t count = 0;
     for (uint32_t i = 0; i < resolved->count; i++) {
-        if (hr_request_selects(request, resolved->at[i].limit) || request->purpose == HR_FOR_REPORT) {
+        const bool is_named = hr_request_selects(request, resolved->at[i].limit);
+        if (is_named) {
+            note_applied(limiter, hr_limiter_version(limiter, limiter->resolver->match.limits[i]));
+        }
+        if (is_named || request->purpose == HR_FOR_REPORT) {
             resolved->at[count++] = resolved->at[i];
         }
     }

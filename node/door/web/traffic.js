@@ -75,7 +75,8 @@ function unusedNote({name, key, when, requests}) {
 function renderUnused(limits) {
     const notes = limits.slice(0, UNUSED_NOTES_MAX).map(unusedNote);
     const more = limits.length > notes.length ? " `headroom status` names more such limits." : "";
-    const hint = "A limit applies only to requests that have every attribute of its key, and meet its conditions.";
+    const hint = "A limit applies only to requests that have every attribute of its key, meet its conditions, " +
+        "and name it if they have `limits`.";
     fill("unused", ...notes.length > 0 ? [element("div", "notice", ...notes, prose("hint", hint + more))] : []);
 }
 

@@ -90,6 +90,15 @@ class Status(case.Case):
         send(node, MANY)
         self.assertEqual(unused(node), {"typo": 2 * MANY + 1, "per-org": MANY, "added": MANY})
 
+    def test_a_limit_that_no_request_names(self):
+        limits = case.limits_file("name: named, key: [org], quota: 1M/year", "name: other, key: [org], quota: 1M/year")
+        node = self.region(limits, size=1).start().nodes[0]
+        for _ in range(MANY):
+            node.ask("check", attributes={"org": "acme"}, limits=["named"])
+        self.assertEqual(unused(node), {"other": MANY})
+        send(node, 1)  # with the same attributes, whose match is cached
+        self.assertEqual(unused(node), {})
+
     def test_a_region_agrees_whoever_owns_the_counter(self):
         region = self.region(FILE, deadline="5s").start()
         owner = region.nodes[0].ask("check", attributes={"org": "acme"})["node"]
