@@ -274,8 +274,9 @@ bool hr_bucket_queue_clear(struct hr_bucket_ref bucket)
     for (uint32_t slot = 1; had_queue && slot <= HR_QUEUE_PAGES * HR_QUEUE_PAGE_GAPS; slot++) {
         (void)store_gap(&empty, (struct hr_gap){.slot = (uint16_t)slot});
     }
-    for (uint64_t mask = 0; mask <= (END ^ LAST); mask++) {
-        (void)hr_auxiliary_store(bucket, END ^ mask, none);
+    static const uint64_t masks[] = {END, USED, FOLLOWED, LAST};
+    for (size_t i = 0; i < sizeof(masks) / sizeof(masks[0]); i++) {
+        (void)hr_auxiliary_store(bucket, masks[i], none);
     }
     return had_queue;
 }
