@@ -10,7 +10,7 @@ import { Client } from "headroom-client";
 import { headroom } from "headroom-client/express";
 import { headroom as plugin } from "headroom-client/fastify";
 import methodOverride from "method-override";
-import { get, newKey, ok, PATIENT, serve, serveFastify, startNode, usage } from "./support.mjs";
+import { get, newKey, ok, PATIENT, serve, serveFastify, startNode, until, usage } from "./support.mjs";
 
 const node = await startNode(`limits:
   - {name: units, key: api_key, rate: 100 per 366d}
@@ -18,16 +18,19 @@ const node = await startNode(`limits:
   - {name: deletes, key: api_key, when: {method: DELETE}, rate: 0/s}
 `);
 after(node.stop);
-let checks = 0;
-const client = new Client({ nodes: node.address, ...PATIENT, onEvent: () => checks++ });
+const checkedKeys = [];
+const client = new Client({ nodes: node.address, ...PATIENT, onEvent: ({ attributes }) => checkedKeys.push(attributes.api_key) });
 
-/** Each path's request has this cost, in so many checks. */
+/** Each path's request has this cost, in so many checks. An early answer is checked after it is sent. */
 async function assertCosts(port, expected) {
   for (const [path, cost, count = Math.min(cost, 1)] of expected) {
     const headers = newKey();
-    checks = 0;
+    const api_key = headers["X-Api-Key"];
+    const checks = () => checkedKeys.filter((key) => key === api_key).length;
     await get(port, path, headers);
-    assert.deepEqual([checks, (await usage(client, { api_key: headers["X-Api-Key"] })).units], [count, cost], path);
+    await until(() => checks() >= count);
+    const { units } = await usage(client, { api_key });
+    assert.deepEqual([checks(), units], [count, cost], path);
   }
 }
 

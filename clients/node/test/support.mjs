@@ -1,6 +1,6 @@
 // Real nodes for the tests. HEADROOMD names the program.
 
-import { randomUUID } from "node:crypto";
+import { randomInt, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import http from "node:http";
 import net from "node:net";
@@ -117,7 +117,7 @@ export async function repeated(times, port, path, headers) {
 
 /** Requests from an address of their own, to a limiter that trusts loopback. */
 export function newCaller(headers) {
-  const [a, b] = randomUUID().split("-").slice(1);
+  const [a, b] = [0, 1].map(() => randomInt(1, 0x10000).toString(16)); // Without leading zeros, as in the attribute.
   return { "X-Forwarded-For": `2001:db8:${a}:${b}::1`, ...newKey(), ...headers };
 }
 
