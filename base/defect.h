@@ -17,6 +17,7 @@
     X(QUOTA_REOPENS, "quota-reopens", "a clock that steps back reopens a spent period")                      \
     X(LIFETIME_RESTARTS, "lifetime-restarts", "a lifetime counter that arrives at a node starts again")      \
     X(FIRST_USE_ALIGNED, "first-use-aligned", "a first-use window that arrives falls back to the clock")     \
+    X(NO_CLOCK_HOLD, "no-clock-hold", "a region follows a step of its clocks alone")                         \
     X(WALL_RATES, "wall-rates", "rates run on the wall clock")                                               \
     X(SLOT_STAYS, "slot-stays", "a slot lease does not end with its ttl")                                    \
     X(SLOT_TWICE, "slot-twice", "a slot lease holds one slot less than was granted")                         \

@@ -49,6 +49,7 @@ struct hr_cluster_log {
     hr_ns quiet_until[HR_REFUSALS];
     uint64_t strangers; /* the same for refused strangers */
     hr_ns strangers_quiet_until, unanswered_quiet_until, clock_quiet_until, too_old_quiet_until, look_at;
+    hr_ns region_clocks_quiet_until;
     hr_ns dissent_quiet_until[HR_CAP_TOPICS]; /* 0: no disagreement has been logged since the last agreement */
     uint32_t forfeited;                       /* the most partitions since a forfeit was logged; 0: it has ended */
     bool has_outdated_store;

@@ -130,6 +130,35 @@ static void say_clock(struct hr_cluster_log *said, const struct hr_ownership *ow
     said->clock_quiet_until = now.steady + HR_CLUSTER_LOG_NS;
 }
 
+static void say_region_clock(struct hr_cluster_log *said, struct hr_region_clock clock, const struct hr_log *log,
+                             struct hr_now now)
+{
+    if (clock.ahead_s == 0) {
+        return;
+    }
+    hr_log_write(
+        log, &(struct hr_log_event){
+                 now.wall, HR_LOG_ERROR, "clock_wrong",
+                 HR_LOG_FIELDS(hr_log_text("clock_region", hr_span_of(clock.region)),
+                               hr_log_uint(clock.ahead_s > 0 ? "ahead_s" : "behind_s", hr_region_clock_off_s(clock)),
+                               hr_log_text("what", HR_SPAN("the clocks of that region differ from the time of this "
+                                                           "node's region: correct those that are wrong")))});
+    said->region_clocks_quiet_until = now.steady + HR_CLUSTER_LOG_NS;
+}
+
+static void say_region_clocks(struct hr_cluster_log *said, const struct hr_ownership *ownership,
+                              const struct hr_log *log, struct hr_now now)
+{
+    if (now.steady < said->region_clocks_quiet_until) {
+        return;
+    }
+    const struct hr_clock_report report = hr_ownership_clock_report(ownership, now.steady);
+    say_region_clock(said, report.own, log, now);
+    for (uint32_t i = 0; i < report.count; i++) {
+        say_region_clock(said, report.others[i], log, now);
+    }
+}
+
 static void say_too_old(struct hr_cluster_log *said, const struct hr_members *members, const struct hr_log *log,
                         struct hr_now now)
 {
@@ -231,6 +260,7 @@ enum hr_cluster_verdict hr_cluster_log_turn(struct hr_cluster_log *said, struct 
         say_stranger(said, swim, log, now);
         say_unanswered(said, swim, log, now);
         say_clock(said, hr_core_ownership(core), log, now);
+        say_region_clocks(said, hr_core_ownership(core), log, now);
         say_too_old(said, hr_core_members(core), log, now);
         say_dissent(said, core, log, now);
         say_forfeits(said, core, log, now);

@@ -217,6 +217,12 @@ bool hr_core_has_map_entry(const struct hr_core *core); /* false: next_map_entry
 bool hr_core_next_map_entry(struct hr_core *core, struct hr_span *ret_name, struct hr_span *ret_value,
                             struct hr_replicated_entry_version *ret_version);
 
+/* The region's time (region/ownership/clocks.h). Use it, not now.wall, for whatever begins or expires. */
+struct hr_wall hr_core_wall(const struct hr_core *core, struct hr_now now);
+
+/* The time by which stored and received entries are dropped: the same, but 0 while a starting node awaits it. */
+struct hr_wall hr_core_expiry_time(const struct hr_core *core, struct hr_now now);
+
 /* This core's signals and the node's list edits. Changes to the edits are sent to the other nodes automatically. */
 struct hr_live *hr_core_live(struct hr_core *core);
 

@@ -86,7 +86,7 @@ static void receive_table(struct hr_core *core, const struct hr_opened *message,
     }
     bool is_lists = message->kind == HR_PEER_MESSAGE_LISTS;
     hr_table_exchange_receive(is_lists ? &core->list_exchange : &core->override_exchange, message->from, message->body,
-                              now.wall);
+                              hr_core_expiry_time(core, now));
     hr_core_note_overrides(core);
 }
 
@@ -106,6 +106,9 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
     case HR_PEER_MESSAGE_CLOCK:
     case HR_PEER_MESSAGE_RELAY:
         receive_ownership(core, message, member, now);
+        break;
+    case HR_PEER_MESSAGE_REMOTE_CLOCK:
+        hr_ownership_receive_remote_clock(core->ownership, member, body, now.steady);
         break;
     case HR_PEER_MESSAGE_CALL:
     case HR_PEER_MESSAGE_ANSWER:

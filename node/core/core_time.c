@@ -3,6 +3,16 @@
 
 #define LEAVE_STALL_NS (10 * HR_NS_PER_S)
 
+struct hr_wall hr_core_wall(const struct hr_core *core, struct hr_now now)
+{
+    return hr_limiter_wall(core->limiter, now);
+}
+
+struct hr_wall hr_core_expiry_time(const struct hr_core *core, struct hr_now now)
+{
+    return hr_limiter_awaits_wall(core->limiter) ? (struct hr_wall){0} : hr_core_wall(core, now);
+}
+
 static hr_ns region_deadline(const struct hr_core *core)
 {
     if (core->is_alone) { /* it has only its marks to commit */
@@ -110,8 +120,9 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
     }
     hr_core_note_members(core, now.steady);
     hr_replicated_map_tick(&core->replicated_map, core->members, &core->outbox, now.steady);
-    hr_table_exchange_tick(&core->list_exchange, core->members, now);
-    hr_table_exchange_tick(&core->override_exchange, core->members, now);
+    const struct hr_now table_time = {now.steady, hr_core_expiry_time(core, now)};
+    hr_table_exchange_tick(&core->list_exchange, core->members, table_time);
+    hr_table_exchange_tick(&core->override_exchange, core->members, table_time);
     hr_catch_up_tick(core, now.steady);
     if (core->caps != NULL) {
         hr_ownership_set_has_shares(core->ownership,

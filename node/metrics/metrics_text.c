@@ -180,6 +180,11 @@ static void put_members(struct hr_metrics_writer *writer, const struct hr_metric
     hr_metrics_single(writer, "headroom_members_view", "Rises with each change of the members.", source->view);
     hr_metrics_single(writer, "headroom_clock_off_seconds",
                       "Offset of this machine's clock from its region's; 0 if under an hour.", source->clock_off_s);
+    if (source->region_clocks.count > 0) {
+        put_tallies(writer, "headroom_region_clock_off_seconds",
+                    "Offset of a region's clocks from the time of this node's region; 0 if under 10 s.", "clock_region",
+                    &source->region_clocks);
+    }
 }
 
 static void put_shards(struct hr_metrics_writer *writer, const struct hr_metrics_source *source)

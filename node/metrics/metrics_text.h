@@ -169,9 +169,10 @@ struct hr_metrics_source {
     bool has_door_fault;                     /* a reload of tokens, certificates or Envoy's config was refused */
     const struct hr_metrics_region *regions; /* all other regions */
     uint32_t region_count;
-    struct hr_metrics_tallies members; /* of the cluster, by state */
-    uint64_t view;                     /* membership view; increases with each change */
-    uint64_t clock_off_s;              /* offset of the wall clock from the region's */
+    struct hr_metrics_tallies members;       /* of the cluster, by state */
+    uint64_t view;                           /* membership view; increases with each change */
+    struct hr_metrics_tallies region_clocks; /* seconds by which each region's clocks are off this region's time */
+    uint64_t clock_off_s;                    /* offset of the wall clock from the region's */
 };
 
 /* Writes up to `room` bytes of the text, without a NUL, and returns its full size. If that exceeds `room`, the output

@@ -1,5 +1,6 @@
 #include "region/ownership/clocks.h"
 
+#include "base/defect.h"
 #include "base/feature_level.h"
 #include "base/le.h"
 #include "base/minmax.h"
@@ -68,12 +69,6 @@ static int64_t own_ahead_ns(struct hr_now now)
     return hr_clamp_time(now.wall.ns) - now.steady;
 }
 
-/* The time that a clock shows, clamped so that any two can be subtracted. */
-static int64_t shown_by(int64_t ahead_ns, hr_ns now)
-{
-    return ahead_ns > HR_TIME_NS_MAX - now ? HR_TIME_NS_MAX : hr_clamp_time(now + ahead_ns);
-}
-
 /* Lists this node's clock first. Nodes that are neither live nor in the map do not count. Returns the earliest time
  * that a serving peer goes by, or INT64_MAX. */
 static int64_t list_clocks(const struct hr_clocks *clocks, struct hr_now now, struct hr_clock_readings *ret_readings)
@@ -103,10 +98,10 @@ static int64_t list_clocks(const struct hr_clocks *clocks, struct hr_now now, st
  * time, how far it is from some clock that is not near. */
 static struct hr_clock_doubt doubt_of(const struct hr_clock_readings *readings, int64_t ahead_ns, hr_ns now)
 {
-    int64_t own = shown_by(readings->least_ns[0], now), common = shown_by(ahead_ns, now), other = own;
+    int64_t own = hr_clock_shows(readings->least_ns[0], now), common = hr_clock_shows(ahead_ns, now), other = own;
     uint32_t near = 0;
     for (uint32_t i = 0; i < readings->known; i++) {
-        int64_t shown = shown_by(readings->least_ns[i], now);
+        int64_t shown = hr_clock_shows(readings->least_ns[i], now);
         bool is_near = hr_max(shown - common, common - shown) <= WRONG_NS;
         if (i == 0 && !is_near) {
             return (struct hr_clock_doubt){own - common, true};
@@ -143,37 +138,85 @@ static void tell_limiters(const struct hr_clocks *clocks, struct hr_now now)
     }
 }
 
+/* `common_ns` is as list_clocks returns it. */
+static void update_agreed(struct hr_clocks *clocks, const struct hr_clock_readings *readings, int64_t common_ns,
+                          struct hr_now now)
+{
+    struct hr_common_wall *agreed = &clocks->agreed;
+    const bool has_served = clocks->discovery->has_served;
+    const bool hears_half = readings->known > 1 && 2 * readings->known >= readings->all;
+    if (!has_served && common_ns != INT64_MAX) {
+        agreed->ahead_ns = common_ns;
+        agreed->is_known = true;
+    } else if (!has_served && hears_half) {
+        agreed->ahead_ns = ranked(readings->least_ns, readings->known, (readings->known - 1) / 2);
+        agreed->is_known = true;
+    } else if (!agreed->is_known) {
+        agreed->ahead_ns = own_ahead_ns(now);
+        agreed->is_known = has_served && readings->known > 1;
+    }
+    agreed->ahead_ns = hr_clocks_agree(readings, agreed->ahead_ns);
+    agreed->is_awaited = !agreed->is_known && !has_served && !may_go_alone(clocks, now.steady);
+}
+
+/* How far the region's clocks are ahead of its time. */
+static int64_t step_of(const struct hr_clocks *clocks, hr_ns now)
+{
+    return hr_clock_shows(clocks->agreed.ahead_ns, now) - hr_clock_shows(clocks->wall.ahead_ns, now);
+}
+
+/* The region's time follows its clocks, unless they have stepped and other regions have yet to confirm that. */
+static void update_wall(struct hr_clocks *clocks, int64_t common_ns, hr_ns now)
+{
+    if (!clocks->discovery->has_served && common_ns != INT64_MAX) {
+        clocks->wall.ahead_ns = common_ns; /* the peers may be holding a step */
+        clocks->has_time = true;
+    }
+    const int64_t step_ns = step_of(clocks, now);
+    const bool is_guarded =
+        clocks->has_time && hr_remote_clocks_can_confirm(&clocks->remote) && !hr_defect(NO_CLOCK_HOLD);
+    const bool is_held = is_guarded && hr_max(step_ns, -step_ns) > HR_CLOCK_STEP_NS &&
+                         !hr_remote_clocks_confirm(&clocks->remote, clocks->agreed.ahead_ns, now);
+    if (!is_held) {
+        clocks->wall.ahead_ns = clocks->agreed.ahead_ns;
+    }
+    /* A node without peers must not use its wall clock directly either, or it would follow a step at once. */
+    clocks->wall.is_known = clocks->agreed.is_known || is_guarded;
+    clocks->wall.is_awaited = clocks->agreed.is_awaited && !is_guarded;
+    clocks->has_time |= clocks->discovery->has_served;
+}
+
 void hr_clocks_weigh(struct hr_clocks *clocks, struct hr_now now)
 {
-    struct hr_common_wall *wall = &clocks->wall;
     struct hr_clock_readings readings;
-    int64_t common_ns = list_clocks(clocks, now, &readings);
-    bool has_served = clocks->discovery->has_served,
-         hears_half = readings.known > 1 && 2 * readings.known >= readings.all;
-    if (!has_served && (common_ns != INT64_MAX || hears_half)) {
-        wall->ahead_ns =
-            common_ns != INT64_MAX ? common_ns : ranked(readings.least_ns, readings.known, (readings.known - 1) / 2);
-        wall->is_known = true;
-    } else if (!wall->is_known) {
-        wall->ahead_ns = own_ahead_ns(now);
-        wall->is_known = has_served && readings.known > 1;
-    }
-    wall->ahead_ns = hr_clocks_agree(&readings, wall->ahead_ns);
-    wall->is_awaited = !wall->is_known && !has_served && !may_go_alone(clocks, now.steady);
-    clocks->doubt = doubt_of(&readings, wall->ahead_ns, now.steady);
+    const int64_t common_ns = list_clocks(clocks, now, &readings);
+    update_agreed(clocks, &readings, common_ns, now);
+    update_wall(clocks, common_ns, now.steady);
+    clocks->doubt = doubt_of(&readings, clocks->agreed.ahead_ns, now.steady);
     tell_limiters(clocks, now);
+}
+
+struct hr_clock_report hr_clocks_report(const struct hr_clocks *clocks, hr_ns now)
+{
+    const struct hr_members *members = clocks->view->members;
+    struct hr_clock_report report = {.own =
+                                         hr_region_clock_of(members->all[members->self].region, step_of(clocks, now))};
+    if (clocks->has_time) {
+        hr_remote_clocks_compare(&clocks->remote, clocks->wall.ahead_ns, now, &report);
+    }
+    return report;
 }
 
 void hr_clocks_send(struct hr_clocks *clocks, struct hr_now now)
 {
     const struct hr_view *view = clocks->view;
     struct hr_clock_message message = {
-        {hr_clamp_time(now.wall.ns)}, false, {shown_by(clocks->wall.ahead_ns, now.steady)}};
+        {hr_clamp_time(now.wall.ns)}, false, {hr_clock_shows(clocks->wall.ahead_ns, now.steady)}};
     uint8_t body[HR_CLOCK_MESSAGE_BYTES_MAX];
     for (uint32_t i = 0; i < view->peer_count && now.steady >= view->silent_until; i++) {
         const struct hr_peer *peer = &view->peers[i];
         struct hr_peer_clock *clock = &clocks->peers[i];
-        int64_t step_ns = message.own.ns - shown_by(clock->told_ns, now.steady);
+        int64_t step_ns = message.own.ns - hr_clock_shows(clock->told_ns, now.steady);
         bool is_due = now.steady >= clock->send_at || now.steady - peer->met_at < HR_LEASE_NS ||
                       hr_max(step_ns, -step_ns) > HR_WALLS_APART_NS;
         if (now.steady >= peer->heartbeat_at && is_due) {
@@ -183,6 +226,9 @@ void hr_clocks_send(struct hr_clocks *clocks, struct hr_now now)
             hr_hub_send(clocks->hub, peer, HR_PEER_MESSAGE_CLOCK,
                         (struct hr_span){(const char *)body, hr_clock_message_encode(&message, body)}, now.steady);
         }
+    }
+    if (clocks->discovery->has_served) {
+        hr_remote_clocks_send(&clocks->remote, clocks->agreed.ahead_ns, now.steady);
     }
 }
 

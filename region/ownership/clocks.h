@@ -8,6 +8,9 @@
  * A starting node takes the time from the peers that serve, or else from the clocks that it hears. It decides nothing
  * before that. A node that has never heard a peer follows its own wall clock.
  *
+ * All clocks of a region often have one source, and step together. So if there are other regions, a step of more than
+ * HR_CLOCK_STEP_NS is held until they show that time (remote_clocks.h). The region's time runs on meanwhile.
+ *
  * A clock is represented by its offset from this node's steady clock. Pure. */
 #ifndef HR_REGION_OWNERSHIP_CLOCKS_H
 #define HR_REGION_OWNERSHIP_CLOCKS_H
@@ -23,6 +26,7 @@
 #include "region/ownership/grants.h"
 #include "region/ownership/hub.h"
 #include "region/ownership/ownership.h"
+#include "region/ownership/remote_clocks.h"
 #include "region/view/holdings.h"
 
 /* The interval between clock messages to a peer. One is sent with the next heartbeat if the peer has just appeared, or
@@ -58,7 +62,10 @@ struct hr_clocks {
     const struct hr_discovery *discovery;
     const struct hr_grants *grants;
     struct hr_hub *hub;
-    struct hr_common_wall wall;
+    struct hr_common_wall agreed; /* what the region's clocks show */
+    struct hr_common_wall wall;   /* the region's time: the same, unless a step is held */
+    bool has_time;                /* this node has served by that time, or has it from a peer that does */
+    struct hr_remote_clocks remote;
     struct hr_clock_doubt doubt;
     struct hr_peer_clock {
         hr_ns valid_until; /* of what follows; 0: nothing was heard */
@@ -72,7 +79,10 @@ struct hr_clocks {
 /* Updates the common wall time. In all these functions, `now` is by this node's own clocks. */
 void hr_clocks_weigh(struct hr_clocks *clocks, struct hr_now now);
 
-/* Sends this node's clock to the peers whose heartbeat is due. Call it just before sending those. */
+struct hr_clock_report hr_clocks_report(const struct hr_clocks *clocks, hr_ns now);
+
+/* Sends this node's clock to the peers whose heartbeat is due, and the region's to the other regions. Call it just
+ * before sending those heartbeats. */
 void hr_clocks_send(struct hr_clocks *clocks, struct hr_now now);
 
 void hr_clocks_receive(struct hr_clocks *clocks, const struct hr_peer *peer, struct hr_span body, hr_ns arrived_at,

@@ -37,6 +37,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     if (hr_clock_message_decode(body, &clock) == HR_OK) {
         require_same(body, out, hr_clock_message_encode(&clock, out));
     }
+    struct hr_remote_clock_message remote;
+    if (hr_remote_clock_message_decode(body, &remote) == HR_OK) {
+        hr_remote_clock_message_encode(&remote, out);
+        require_same(body, out, HR_REMOTE_CLOCK_MESSAGE_BYTES);
+    }
     if (hr_vote_decode(body, &vote) == HR_OK) {
         require_same(body, out, hr_vote_encode(&vote, out));
     }

@@ -80,7 +80,8 @@ void hr_live_api_change_list(struct hr_control *control, const struct hr_call *c
     if (!read_entries(params->values, &entries, call->msgid, out)) {
         return;
     }
-    if (hr_list_edits_apply(hr_core_live(control->cores[0])->lists, &change, now.wall) != HR_OK) {
+    if (hr_list_edits_apply(hr_core_live(control->cores[0])->lists, &change, hr_core_wall(control->cores[0], now)) !=
+        HR_OK) {
         hr_pack_failure(out, call->msgid, HR_CODE_RESOURCE_EXHAUSTED,
                         "too many list entries were changed at run time; nothing was changed. Give entries a ttl, or "
                         "put them into the list's file");

@@ -159,7 +159,8 @@ static bool restore_signals(struct hr_core *core, struct hr_span payload, struct
 
 enum hr_err hr_live_store_restore(struct hr_control *control, const struct hr_record *record, struct hr_now now)
 {
-    bool is_sound = record->kind == HR_RECORD_SIGNAL || restore_segment(control, record, now.wall);
+    bool is_sound = record->kind == HR_RECORD_SIGNAL ||
+                    restore_segment(control, record, hr_core_expiry_time(control->cores[0], now));
     for (uint32_t i = 0; record->kind == HR_RECORD_SIGNAL && i < control->worker_count; i++) {
         is_sound = restore_signals(control->cores[i], record->payload, now);
     }

@@ -29,6 +29,7 @@ struct sample {
     struct hr_metrics_tally members[HR_MEMBER_LEFT + 1];
     struct hr_metrics_tally dissenters[HR_CAP_TOPICS];
     struct hr_metrics_tally certificates[HR_DOOR_COUNT + 1];
+    struct hr_metrics_tally region_clocks[HR_SWIM_REGIONS_MAX + 1];
     struct hr_metrics_listener listeners[HR_DOOR_COUNT];
     struct hr_metrics_region regions[HR_REGIONS_MAX];
     struct hr_metrics_shard shards[HR_WORKERS_MAX];
@@ -97,6 +98,17 @@ static void read_store(struct sample *sample, const struct hr_control *control)
     }
 }
 
+static struct hr_metrics_tallies read_region_clocks(const struct hr_ownership *ownership, hr_ns now,
+                                                    struct hr_metrics_tally *ret_tallies)
+{
+    const struct hr_clock_report report = hr_ownership_clock_report(ownership, now);
+    for (uint32_t i = 0; i <= report.count; i++) {
+        const struct hr_region_clock clock = i < report.count ? report.others[i] : report.own;
+        ret_tallies[i] = (struct hr_metrics_tally){hr_span_of(clock.region), hr_region_clock_off_s(clock)};
+    }
+    return (struct hr_metrics_tallies){ret_tallies, report.count + 1};
+}
+
 static void read_node(struct sample *sample, const struct hr_control *control, struct hr_now now)
 {
     struct hr_metrics_source *source = &sample->source;
@@ -136,6 +148,7 @@ static void read_node(struct sample *sample, const struct hr_control *control, s
     if (ownership != NULL) {
         source->left_out = hr_ownership_counts(ownership, now.steady).left_out;
         source->clock_off_s = hr_clock_off_s(hr_ownership_clock_doubt(ownership));
+        source->region_clocks = read_region_clocks(ownership, now.steady, sample->region_clocks);
     }
     if (control->doors.shared[HR_DOOR_GRPC] != NULL) {
         sample->envoy_text = hr_envoy_metrics(control->doors.shared[HR_DOOR_GRPC]);

@@ -422,6 +422,43 @@ static void check_clock(const struct hr_ownership *ownership, struct problems *p
     }
 }
 
+static const char *direction_of(int64_t ahead_s)
+{
+    return ahead_s > 0 ? "ahead of" : "behind";
+}
+
+/* A region that differs from several others, and agrees with none, names itself instead of each of them. */
+static void check_region_clocks(const struct hr_ownership *ownership, hr_ns now, struct problems *problems)
+{
+    const char *advice = "Compare the clocks of each region with true time, and repair NTP where they are wrong.";
+    const struct hr_clock_report report = hr_ownership_clock_report(ownership, now);
+    if (report.own.ahead_s != 0) {
+        add(problems, &clock_wrong, advice,
+            "The clocks of the region %s have stepped %" PRIu64
+            " s %s its time. It keeps that time until other regions confirm the step.",
+            report.own.region, hr_region_clock_off_s(report.own), direction_of(report.own.ahead_s));
+    }
+
+    uint32_t differing_count = 0;
+    for (uint32_t i = 0; i < report.count; i++) {
+        differing_count += report.others[i].ahead_s != 0;
+    }
+    if (differing_count > 1 && differing_count == report.count) {
+        const struct hr_region_clock other = report.others[0];
+        add(problems, &clock_wrong, advice,
+            "The time of the region %s is %" PRIu64 " s %s the clocks of %s, and agrees with no other region.",
+            report.own.region, hr_region_clock_off_s(other), direction_of(-other.ahead_s), other.region);
+        return;
+    }
+    for (uint32_t i = 0; i < report.count; i++) {
+        const struct hr_region_clock other = report.others[i];
+        if (other.ahead_s != 0) {
+            add(problems, &clock_wrong, advice, "The clocks of the region %s are %" PRIu64 " s %s the time of %s.",
+                other.region, hr_region_clock_off_s(other), direction_of(other.ahead_s), report.own.region);
+        }
+    }
+}
+
 void hr_pack_problems(const struct hr_control *control, struct hr_now now, struct hr_packer *out)
 {
     struct problems problems = {.refusal = hr_refusals_advice(control, now.steady)};
@@ -440,6 +477,9 @@ void hr_pack_problems(const struct hr_control *control, struct hr_now now, struc
     check_memory(control, now.steady, &problems);
     check_certificates(control, now.wall, &problems);
     check_clock(hr_core_ownership(control->cores[0]), &problems);
+    if (hr_core_ownership(control->cores[0]) != NULL) {
+        check_region_clocks(hr_core_ownership(control->cores[0]), now.steady, &problems);
+    }
     hr_pack_array(out, problems.count);
     for (uint32_t i = 0; i < problems.count; i++) {
         struct hr_map map = hr_map_begin(out);

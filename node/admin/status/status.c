@@ -127,8 +127,8 @@ void hr_status_pack(struct hr_control *control, uint64_t msgid, struct hr_now no
     hr_pack_caps_status(control->cores[0], hr_catalog_set(control->catalog), now, hr_map_add(&map, "caps"));
     hr_pack_loose_status(control->cores[0], hr_map_add(&map, "loose"));
     hr_pack_signals_status(control->cores[0], now.steady, hr_map_add(&map, "signals"));
-    hr_pack_lists_status(control->cores[0], hr_catalog_set(control->catalog)->policy, now.wall,
-                         hr_map_add(&map, "lists"));
+    hr_pack_lists_status(control->cores[0], hr_catalog_set(control->catalog)->policy,
+                         hr_core_wall(control->cores[0], now), hr_map_add(&map, "lists"));
     pack_by_limit(control, hr_map_add(&map, "by_limit"));
     hr_unused_watch_pack(control->unused, HR_LIMITS_MAX, hr_map_add(&map, "unused_limits"));
     hr_pack_problems(control, now, hr_map_add(&map, "problems"));

@@ -31,7 +31,7 @@ void hr_core_attach_backup(struct hr_core *first, const struct hr_core_config *c
 struct hr_backup_record hr_core_backup_origin(const struct hr_core *first, struct hr_now now)
 {
     const struct hr_span payload = {(const char *)first->backup->origin, first->backup->origin_bytes};
-    return (struct hr_backup_record){HR_BACKUP_ORIGIN, HR_BACKUP_SETTINGS, 0, now.wall, payload};
+    return (struct hr_backup_record){HR_BACKUP_ORIGIN, HR_BACKUP_SETTINGS, 0, hr_core_wall(first, now), payload};
 }
 
 /* --- at the owner --- */
@@ -125,6 +125,7 @@ static void reclaim(struct hr_core *first, struct hr_backup_step request, struct
 static struct hr_span serve(struct hr_core *first, struct hr_backup_step *request, struct hr_now now)
 {
     struct hr_backup *backup = first->backup;
+    now.wall = hr_core_wall(first, now); /* records are dated and aged by the region's time */
     const uint64_t identity[] = {first->node, (uint64_t)backup->started_at.steady, map_version(first, now.steady)};
     struct hr_backup_step answer = {HR_BACKUP_ANSWER, request->id,
                                     .generation = hr_plain_hash(identity, sizeof(identity), 0) | 1};

@@ -52,7 +52,7 @@ bool hr_cap_dormant_has_ended(struct hr_cap_keeper *keeper, const struct hr_cap_
     bool is_bucket = entry->slot == HR_CAP_SLOT_BUCKET;
     if (is_bucket ? entry->is_local || keeper->now.steady - hr_max(entry->bucket.exact.at, entry->bucket.floor.at) >
                                            HR_MISSING_CAP_BUCKET_NS
-                  : !hr_missing_cap_may_be_current(entry->window.label, keeper->now.wall)) {
+                  : !hr_missing_cap_may_be_current(entry->window.label, hr_cap_wall(keeper))) {
         return true;
     }
     /* Admission does not count dormant entries (hr_cap_ledger_admits), but they take room in these two pools. */

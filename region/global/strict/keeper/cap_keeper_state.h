@@ -189,6 +189,12 @@ static inline struct hr_limiter *hr_cap_limiter_of(const struct hr_cap_keeper *k
     return keeper->config.limiters[hr_cap_worker_of(keeper, partition)];
 }
 
+/* The region's time, as of keeper->now. */
+static inline struct hr_wall hr_cap_wall(const struct hr_cap_keeper *keeper)
+{
+    return hr_limiter_wall(keeper->config.limiters[0], keeper->now);
+}
+
 static inline void hr_cap_lock(const struct hr_cap_keeper *keeper)
 {
     if (keeper->config.guard.lock != NULL) {

@@ -108,7 +108,7 @@ static bool take_cell(void *context, const struct hr_lone_usage *usage)
     uint32_t partition = hr_partition_of(usage->id);
     keeper->partitions.marks[partition].has_cells = true;
     if ((usage->is_bucket ? take_bucket(keeper, usage) : take_window(keeper, usage)) == NULL) {
-        keeper->partitions.marks[partition].lost_at_ns = hr_max(1, keeper->now.wall.ns);
+        keeper->partitions.marks[partition].lost_at_ns = hr_max(1, hr_cap_wall(keeper).ns);
         keeper->partitions.marks[partition].logged_since = keeper->now.steady;
         hr_caps_forfeit(keeper->caps, partition, keeper->now.steady);
     }
@@ -161,6 +161,7 @@ static void set_cell(const struct hr_cap_lone_source *source, const struct hr_lo
     if (hr_lone_set(limiter, usage, !source->is_stored, now)) {
         return;
     }
+    now.wall = hr_limiter_wall(limiter, now);
     struct hr_lone_usage written = *usage; /* the arrival adds the age of the record */
     written.age_ns = hr_max(0, usage->age_ns - hr_age_ns(age));
     for (uint32_t form = 0; form < HR_MISSING_CAP_FORMS; form++) {

@@ -43,7 +43,7 @@ static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, uint32_
         .log = hr_cap_next_log(keeper),
         .is_origin_pending = is_founded && keeper->past.origin != HR_CAP_ORIGIN_OLD,
         .is_founded = is_founded,
-        .lost_at_ns = hr_max(1, keeper->now.wall.ns),
+        .lost_at_ns = hr_max(1, hr_cap_wall(keeper).ns),
         .awaited =
             hr_cap_partition_has_held(keeper, partition) ? (struct hr_predecessors){{0}} : succession->predecessors,
         .logged_since = keeper->now.steady,
@@ -111,7 +111,7 @@ static void resolve_origin(struct hr_cap_keeper *keeper, uint32_t partition)
     /* Only the owner changes entries, not a standby. */
     while (mark->trust == HR_CAP_TRUST_OWN && (entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
         if (!entry->is_over) {
-            refund_entry(keeper, entry, hr_max(0, keeper->now.wall.ns - mark->lost_at_ns));
+            refund_entry(keeper, entry, hr_max(0, hr_cap_wall(keeper).ns - mark->lost_at_ns));
         }
     }
     mark->lost_at_ns = 0;
@@ -132,7 +132,7 @@ static bool own_in_caps(struct hr_cap_keeper *keeper, uint32_t partition)
     mark->buckets_epoch = 0;
     mark->is_founded &= !is_new; /* it is new only once */
     if (!is_new && mark->lost_at_ns != 0) {
-        hr_caps_forfeit(keeper->caps, partition, now - hr_max(0, keeper->now.wall.ns - mark->lost_at_ns));
+        hr_caps_forfeit(keeper->caps, partition, now - hr_max(0, hr_cap_wall(keeper).ns - mark->lost_at_ns));
     }
     return is_new || inherits;
 }

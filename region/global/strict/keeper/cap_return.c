@@ -58,7 +58,7 @@ size_t hr_cap_keeper_next_return(struct hr_cap_keeper *keeper, uint32_t partitio
     if (at != 0) {
         write_entry(keeper, &entries[at], &writer);
     } else {
-        hr_le_write_i64(&writer, mark->lost_at_ns == 0 ? -1 : hr_max(0, now.wall.ns - mark->lost_at_ns));
+        hr_le_write_i64(&writer, mark->lost_at_ns == 0 ? -1 : hr_max(0, hr_cap_wall(keeper).ns - mark->lost_at_ns));
         hr_le_write_i64(&writer, hr_cap_offset_of(mark->logged_since, now.steady));
         hr_predecessors_write(&writer, mark->awaited);
         hr_le_write_u8(&writer, mark->log & HR_CAP_LOG_OF_LONE);
@@ -211,7 +211,7 @@ static void take_mark(struct hr_cap_keeper *keeper, uint32_t partition, struct h
     const int64_t ago_ns = hr_le_read_i64(in);
     hr_assert(mark->lost_at_ns != 0);
     mark->stored_lost_at_ns = hr_max(mark->stored_lost_at_ns, mark->lost_at_ns);
-    mark->lost_at_ns = ago_ns < 0 ? 0 : hr_max(1, keeper->now.wall.ns - hr_clamp_time(ago_ns));
+    mark->lost_at_ns = ago_ns < 0 ? 0 : hr_max(1, hr_cap_wall(keeper).ns - hr_clamp_time(ago_ns));
     mark->logged_since = hr_min(mark->logged_since, hr_cap_instant_of(hr_le_read_i64(in), keeper->now.steady));
     mark->awaited = hr_predecessors_read(in);
     mark->log |= hr_le_read_u8(in) & HR_CAP_LOG_OF_LONE;

@@ -161,7 +161,7 @@ static size_t write_begin(const struct hr_cap_keeper *keeper, uint32_t partition
                    (uint8_t)((mark->is_origin_pending ? BEGIN_ORIGIN_PENDING : 0) | (has_buckets ? BEGIN_BUCKETS : 0) |
                              (hr_cap_partition_may_be_outdated(keeper, partition) ? BEGIN_OUTDATED : 0)));
     hr_le_write_u64(&writer, mark->log);
-    hr_le_write_i64(&writer, mark->lost_at_ns == 0 ? -1 : hr_max(0, keeper->now.wall.ns - mark->lost_at_ns));
+    hr_le_write_i64(&writer, mark->lost_at_ns == 0 ? -1 : hr_max(0, hr_cap_wall(keeper).ns - mark->lost_at_ns));
     hr_le_write_i64(&writer, since == HR_CAP_LONG_AGO ? -1 : hr_max(0, keeper->now.steady - since));
     return writer.used;
 }
@@ -278,7 +278,7 @@ static void take_begin(struct hr_cap_keeper *keeper, uint32_t partition, struct 
         .is_origin_pending = is_origin_pending,
         .is_founded = is_origin_pending && has_buckets, /* as on the sending node */
         .log = log,
-        .lost_at_ns = ago_ns < 0 ? 0 : hr_max(1, keeper->now.wall.ns - hr_clamp_time(ago_ns)),
+        .lost_at_ns = ago_ns < 0 ? 0 : hr_max(1, hr_cap_wall(keeper).ns - hr_clamp_time(ago_ns)),
         .logged_since = has_buckets ? since : INT64_MAX,
         .buckets_since = since,
         .buckets_epoch = has_buckets ? hr_ownership_epoch(keeper->config.ownership, partition) : 0,

@@ -1,0 +1,171 @@
+/* Whole regions whose clocks step, or are wrong from the start: three regions of two cores. */
+#include "tests/unit/node/core/cap_cluster.h"
+
+#define SECONDS(n) ((n)*HR_NS_PER_S)
+#define DAYS(n) SECONDS((n)*HR_S_PER_DAY)
+
+enum { AP, EU, US };
+
+static void set_clocks(struct world *world, uint32_t region, int64_t off_ns)
+{
+    for (uint32_t i = 0; i < NODES_EACH; i++) {
+        world->cluster.nodes[region * NODES_EACH + i].wall_off_ns = off_ns;
+    }
+}
+
+static struct world *open_on_time(void)
+{
+    const struct setting setting = daily(900);
+    struct world *world = open_with(1, &setting);
+    for (uint32_t region = 0; region < REGIONS; region++) {
+        set_clocks(world, region, 0);
+    }
+    idle(world, 1500);
+    return world;
+}
+
+/* Every node of the region goes by a time that is so far from the true one. */
+static void must_go_by(const struct world *world, uint32_t region, int64_t off_ns)
+{
+    for (uint32_t i = region * NODES_EACH; i < (region + 1) * NODES_EACH; i++) {
+        const struct hr_wall wall = hr_core_wall(world->cluster.cores[i], cluster_now(&world->cluster, i));
+        const int64_t expected_ns = world->cluster.now.wall.ns + off_ns;
+        assert_in_range(wall.ns, expected_ns - MS(50), expected_ns + MS(50));
+    }
+}
+
+/* The offset that the first node of `region` reports for the clocks of `subject`. */
+static int64_t reported_s(const struct world *world, uint32_t region, uint32_t subject)
+{
+    const uint32_t node = region * NODES_EACH;
+    const struct hr_clock_report report =
+        hr_ownership_clock_report(hr_core_ownership(world->cluster.cores[node]), steady_of(world, node));
+    for (uint32_t i = 0; i < report.count; i++) {
+        if (strcmp(report.others[i].region, region_names[subject]) == 0) {
+            return report.others[i].ahead_s;
+        }
+    }
+    assert_string_equal(report.own.region, region_names[subject]);
+    return report.own.ahead_s;
+}
+
+static void one_regions_step_is_held_and_reported(void **state)
+{
+    (void)state;
+    static const int64_t steps_s[] = {32 * HR_S_PER_DAY, -32 * HR_S_PER_DAY, 11, -11};
+    struct world *world = open_on_time();
+    for (size_t i = 0; i < COUNT(steps_s); i++) {
+        set_clocks(world, US, SECONDS(steps_s[i]));
+        idle(world, 2000);
+        must_go_by(world, US, 0);
+        assert_int_equal(reported_s(world, US, US), steps_s[i]);
+        assert_int_equal(reported_s(world, EU, US), steps_s[i]);
+        assert_int_equal(reported_s(world, US, EU), 0);
+
+        set_clocks(world, US, 0);
+        idle(world, 500);
+        assert_int_equal(reported_s(world, US, US), 0);
+        assert_int_equal(reported_s(world, EU, US), 0);
+    }
+    close_world(world);
+}
+
+static void a_small_step_is_followed(void **state)
+{
+    (void)state;
+    struct world *world = open_on_time();
+    cut(world, US, true);
+    set_clocks(world, US, SECONDS(9));
+    idle(world, 300);
+    must_go_by(world, US, SECONDS(9));
+    close_world(world);
+}
+
+static void a_step_is_followed_once_half_of_the_others_show_it(void **state)
+{
+    (void)state;
+    struct world *world = open_on_time();
+    set_clocks(world, US, DAYS(32));
+    world->cluster.nodes[EU * NODES_EACH].wall_off_ns = DAYS(32); /* one clock does not speak for its region */
+    idle(world, 2000);
+    must_go_by(world, US, 0);
+
+    set_clocks(world, EU, DAYS(32) + SECONDS(5));
+    idle(world, 500);
+    must_go_by(world, US, DAYS(32));
+    must_go_by(world, EU, DAYS(32) + SECONDS(5));
+    must_go_by(world, AP, 0);
+
+    set_clocks(world, AP, DAYS(32)); /* a correction, from its point of view */
+    idle(world, 500);
+    must_go_by(world, AP, DAYS(32));
+    close_world(world);
+}
+
+static void a_region_that_is_cut_off_holds_a_step_until_it_hears_the_others(void **state)
+{
+    (void)state;
+    struct world *world = open_on_time();
+    cut(world, US, true);
+    idle(world, 12000); /* gossip takes the others for dead */
+    for (uint32_t region = 0; region < REGIONS; region++) {
+        set_clocks(world, region, DAYS(1));
+    }
+    idle(world, 2000);
+    must_go_by(world, US, 0);
+    must_go_by(world, EU, DAYS(1));
+
+    cut(world, US, false);
+    idle(world, 8000);
+    must_go_by(world, US, DAYS(1));
+    close_world(world);
+}
+
+static void nodes_that_restart_in_turn_keep_holding_a_step(void **state)
+{
+    (void)state;
+    struct world *world = open_on_time();
+    cut(world, US, true);
+    set_clocks(world, US, DAYS(32));
+    for (uint32_t i = US * NODES_EACH; i < NODES; i++) {
+        crash_briefly(world, i, true);
+        idle(world, 8000);
+        must_go_by(world, US, 0);
+    }
+    close_world(world);
+}
+
+static void a_region_that_starts_wrong_is_reported_and_can_be_corrected(void **state)
+{
+    (void)state;
+    struct world *world = open_on_time();
+    set_clocks(world, US, -SECONDS(300));
+    for (uint32_t i = US * NODES_EACH; i < NODES; i++) {
+        crash_briefly(world, i, true);
+    }
+    idle(world, 10000);
+    must_go_by(world, US, -SECONDS(300));
+    must_go_by(world, EU, 0);
+    assert_int_equal(reported_s(world, EU, US), -300);
+    assert_int_equal(reported_s(world, US, EU), 300);
+    assert_int_equal(reported_s(world, US, US), 0);
+
+    set_clocks(world, US, 0);
+    idle(world, 500);
+    must_go_by(world, US, 0);
+    assert_int_equal(reported_s(world, EU, US), 0);
+    close_world(world);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_regions_step_is_held_and_reported),
+        cmocka_unit_test(a_small_step_is_followed),
+        cmocka_unit_test(a_step_is_followed_once_half_of_the_others_show_it),
+        cmocka_unit_test(a_region_that_is_cut_off_holds_a_step_until_it_hears_the_others),
+        cmocka_unit_test(nodes_that_restart_in_turn_keep_holding_a_step),
+        cmocka_unit_test(a_region_that_starts_wrong_is_reported_and_can_be_corrected),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
