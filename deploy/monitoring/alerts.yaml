@@ -247,6 +247,13 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off its region's."
           runbook: docs/operate/troubleshooting.md#a-clock-is-wrong
+      - alert: HeadroomRegionClockWrong
+        expr: max by (job, clock_region) (headroom_region_clock_off_seconds) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clocks of {{ $labels.clock_region }} are {{ $value | humanizeDuration }} off a region's time."
+          runbook: docs/operate/runbook/regions.md#the-clocks-of-a-region-are-wrong
       - alert: HeadroomBreakerOpen
         expr: |
           max by (job, region, signal) (

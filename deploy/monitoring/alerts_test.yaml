@@ -599,6 +599,22 @@ tests:
               summary: "The clock of a is 2h 0m 0s off its region's."
               runbook: docs/operate/troubleshooting.md#a-clock-is-wrong
 
+  - name: the clocks of a region are five minutes off
+    interval: 1m
+    input_series:
+      - {series: 'headroom_region_clock_off_seconds{job="h", instance="a", clock_region="us"}', values: '0x5 300x14'}
+      - {series: 'headroom_region_clock_off_seconds{job="h", instance="b", clock_region="us"}', values: '0x5 300x14'}
+      - {series: 'headroom_region_clock_off_seconds{job="h", instance="a", clock_region="eu"}', values: '0x20'}
+    alert_rule_test:
+      - {alertname: HeadroomRegionClockWrong, eval_time: 6m, exp_alerts: []}
+      - alertname: HeadroomRegionClockWrong
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, clock_region: us}
+            exp_annotations:
+              summary: "The clocks of us are 5m 0s off a region's time."
+              runbook: docs/operate/runbook/regions.md#the-clocks-of-a-region-are-wrong
+
   - name: a breaker does not close
     interval: 1m
     input_series:
