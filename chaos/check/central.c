@@ -74,6 +74,7 @@ bool hr_comparisons_add(struct hr_comparisons *sum, const struct hr_limit_compar
     }
     sum->limits[i].algorithm = part->algorithm;
     sum->limits[i].is_shadow = part->is_shadow && (i == sum->limit_count || sum->limits[i].is_shadow);
+    sum->limits[i].is_unshared = part->is_unshared && (i == sum->limit_count || sum->limits[i].is_unshared);
     sum->limit_count += i == sum->limit_count;
     sum->limits[i].was_exhausted |= part->was_exhausted;
     memcpy(sum->limits[i].name, part->name, sizeof(part->name));
@@ -116,6 +117,8 @@ static void copy_limit(struct hr_central *central, uint32_t index)
     }
     central->results->limits[index].algorithm = limit->rule.algorithm;
     central->results->limits[index].is_shadow = limit->mode == HR_SHADOW;
+    central->results->limits[index].is_unshared =
+        limit->scope == HR_SCOPE_GLOBAL && (central->config.regions == 1 || central->config.is_standalone);
     memcpy(central->results->limits[index].name, limit->name.at, limit->name.bytes);
 }
 

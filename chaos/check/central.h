@@ -66,6 +66,7 @@ struct hr_limit_comparison {
     struct hr_comparison phases[HR_PHASE_COUNT];
     enum hr_algorithm algorithm;
     bool is_shadow;     /* by its mode */
+    bool is_unshared;   /* it is global, but the cluster has one region or only standalone nodes */
     bool was_shadow;    /* for some request */
     bool was_exhausted; /* it had no room for a request in the central limiter */
     bool has_no_model;  /* set by the simulator: the invariants leave out some of its counters */

@@ -13,6 +13,7 @@
 #include "chaos/world/random.h"
 #include "node/net/clock.h"
 #include "node/text/file_bytes.h"
+#include "node/text/time_text.h"
 
 #define SCHEDULE_BYTES_MAX (4U << 20)
 #define LASTS_DEFAULT_NS (300 * HR_NS_PER_S)
@@ -56,6 +57,7 @@ struct wishes {
     bool has_all_ids;
     uint64_t route; /* ROUTE_DRAWN where it was not given */
     uint64_t flush_ns;
+    hr_ns start_ns;
     uint64_t strikes;
     const char *schedule_path;
     int builtin; /* an index into builtins */
@@ -117,6 +119,23 @@ static bool parse_route(const char *text, void *percent)
     }
     *(uint64_t *)percent = ppm / 10000;
     return ppm % 10000 == 0;
+}
+
+/* A date alone means its midnight in UTC. */
+static bool parse_start(const char *text, void *start_ns)
+{
+    char midnight[sizeof("2026-01-31T00:00:00Z")];
+    int64_t unix_us = 0;
+    if (strlen(text) == strlen("2026-01-31")) {
+        (void)snprintf(midnight, sizeof(midnight), "%.10sT00:00:00Z", text);
+        text = midnight;
+    }
+    if (!hr_instant_parse(hr_span_of(text), &unix_us)) {
+        return false;
+    }
+    const hr_ns at = unix_us / 1000 * HR_NS_PER_MS; /* as exact as the command that repeats the run */
+    *(hr_ns *)start_ns = at;
+    return at >= HR_SIM_START_NS_MIN && at < HR_SIM_START_NS_MAX;
 }
 
 static bool parse_faults(const char *text, void *to)
@@ -233,6 +252,8 @@ static int parse(int argc, char **argv, struct wishes *wishes)
          .to = &wishes->route, .must = "be a whole percentage from 0% to 100%"},
         {"clocks", "right|wrong", "whether the nodes' clocks agree at the start, or are seconds apart",
          .parse = parse_clocks, .to = &wishes->clocks, .must = "be right or wrong"},
+        {"start", "TIME", "when the run begins, such as 2026-01-31T23:59:30Z", .parse = parse_start,
+         .to = &wishes->start_ns, .must = "be a date, or a time such as 2026-01-31T23:59:30Z, from 2000 to 2079"},
         {0},
     };
     const struct hr_operands operands = hr_chaos_parse(argc, argv, &help, options, &wishes->shared);
@@ -271,6 +292,7 @@ static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
         .shape = {(uint32_t)wish_or(wishes->regions, regions),
                   (uint32_t)wish_or(wishes->shared.cluster.nodes_each, nodes)},
         .lasts_ns = (hr_ns)wishes->shared.lasts_ns,
+        .start_ns = wishes->start_ns,
         .rps = (uint32_t)wish_or(wishes->rps, has_traffic ? FITTED_RPS_DEFAULT : rps),
         .keys = (uint32_t)wish_or(wishes->keys, key_count),
         .flush_interval_ns = (hr_ns)wish_or(wishes->flush_ns, flush_ns),
@@ -334,6 +356,11 @@ static void write_command(const struct run *run, const struct hr_sim_options *op
                    options->lasts_ns / (is_whole ? HR_NS_PER_S : HR_NS_PER_MS), is_whole ? "s" : "ms", load,
                    options->flush_interval_ns / HR_NS_PER_MS, options->workers, options->route_percent);
     hr_chaos_append(text, "--clocks ", options->has_right_clocks ? "right" : "wrong");
+    if (options->start_ns != 0) {
+        char start[HR_INSTANT_TEXT_BYTES];
+        hr_instant_text((struct hr_wall){options->start_ns}, start);
+        hr_chaos_append(text, "--start ", start);
+    }
     hr_chaos_append(text, "--layout ", options->layout != HR_LAYOUT_SPREAD ? hr_layout_name(options->layout) : NULL);
     hr_chaos_append_files(text, &wishes->shared);
     hr_chaos_append(text, "", wishes->shared.limits_path == NULL ? builtins[wishes->builtin].option : NULL);

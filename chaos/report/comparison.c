@@ -128,12 +128,17 @@ static const char *write_verdict(const struct hr_limit_comparison *limit, char t
         (void)snprintf(text, VERDICT_BYTES, "not compared");
         return "soft";
     }
-    if (total.wrongly_admitted + total.wrongly_denied + total.denied_under_85 == 0) {
+    const bool has_errors = total.wrongly_admitted + total.wrongly_denied + total.denied_under_85 > 0;
+    if (!has_errors && limit->is_unshared) {
+        (void)snprintf(text, VERDICT_BYTES, "not shared");
+        return "soft";
+    }
+    if (!has_errors) {
         (void)snprintf(text, VERDICT_BYTES, "%s", limit->was_exhausted ? "exact" : "no wrong denial; never exhausted");
         return limit->was_exhausted ? "good" : "soft";
     }
-    int used = snprintf(text, VERDICT_BYTES, "%" PRIu64 " wrongly admitted, %" PRIu64 " wrongly denied",
-                        total.wrongly_admitted, total.wrongly_denied);
+    int used = snprintf(text, VERDICT_BYTES, "%s%" PRIu64 " wrongly admitted, %" PRIu64 " wrongly denied",
+                        limit->is_unshared ? "not shared; " : "", total.wrongly_admitted, total.wrongly_denied);
     if (total.denied_under_85 > 0) {
         (void)snprintf(text + used, VERDICT_BYTES - (size_t)used, "; %" PRIu64 " denied under 85 %%",
                        total.denied_under_85);
@@ -345,6 +350,7 @@ void hr_findings_print_limits_json(const struct hr_findings *findings, FILE *out
                       findings->central->limits[i].name, hr_algorithm_name(findings->central->limits[i].algorithm),
                       findings->central->limits[i].was_exhausted ? "true" : "false");
         (void)fputs(findings->central->limits[i].is_shadow ? "\"shadow\":true," : "", out);
+        (void)fputs(findings->central->limits[i].is_unshared ? "\"shared\":false," : "", out);
         print_json_phases(findings, findings->central->limits[i].phases, out);
         (void)fputc('}', out);
     }

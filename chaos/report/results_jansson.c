@@ -118,6 +118,7 @@ static bool add_limits(struct hr_results *results, const json_t *limits)
     for (size_t i = 0; is_good && i < json_array_size(limits); i++) {
         const json_t *limit = json_array_get(limits, i), *phases = json_object_get(limit, "phases");
         struct hr_limit_comparison part = {.is_shadow = json_is_true(json_object_get(limit, "shadow")),
+                                           .is_unshared = json_is_false(json_object_get(limit, "shared")),
                                            .was_exhausted = json_is_true(json_object_get(limit, "exhausted"))};
         is_good = copy(json_object_get(limit, "limit"), part.name, sizeof(part.name)) &&
                   hr_limit_name_is_valid(hr_span_of(part.name));

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "chaos/check/variants.h"
+#include "node/text/time_text.h"
 #include "node/text/value_text.h"
 
 #define MS(ns) ((ns) / HR_NS_PER_MS)
@@ -83,10 +84,10 @@ static bool denies_early(const struct hr_limit_comparison *comparison, const str
     return hr_limit_denies_early(&topped_up);
 }
 
-static bool is_global(const struct hr_limit_comparison *comparison, const struct hr_limit *limit)
+static bool is_unshared(const struct hr_limit_comparison *comparison, const struct hr_limit *limit)
 {
-    (void)comparison;
-    return limit->scope == HR_SCOPE_GLOBAL;
+    (void)limit;
+    return comparison->is_unshared;
 }
 
 static bool has_edges(const struct hr_limit_comparison *comparison, const struct hr_limit *limit)
@@ -129,10 +130,8 @@ void hr_sim_find(const struct hr_sim_told *told, struct hr_findings *ret_finding
     add_late_faults(told, ret_findings);
     hr_findings_add_gaps(ret_findings, options->limits, options->traffic,
                          outcome->counts.lost + outcome->counts.refused);
-    if (options->shape.nodes == 1 || options->shape.regions == 1) {
-        hr_findings_add_limits(ret_findings, options->limits, is_global,
-                               "not shared between regions, which takes 2 regions of 2 nodes");
-    }
+    hr_findings_add_limits(ret_findings, options->limits, is_unshared,
+                           "not shared between regions, which takes 2 regions of 2 nodes");
     if (options->shape.nodes > 1 && !options->has_right_clocks) {
         hr_findings_add_limits(ret_findings, options->limits, has_edges,
                                "this workload's clocks are seconds off, which shows as wrong decisions of");
@@ -170,6 +169,11 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
                   options->seed, has_failed ? "FAILED" : "passed", outcome->trace, options->shape.regions,
                   options->shape.nodes, options->lasts_ns / HR_NS_PER_S, told->schedule->count);
     (void)fprintf(out, "load: %s\n", hr_sim_load_name(options));
+    if (options->start_ns != 0) {
+        char start[HR_INSTANT_TEXT_BYTES];
+        hr_instant_text((struct hr_wall){options->start_ns}, start);
+        (void)fprintf(out, "start: %s\n", start);
+    }
     (void)fputc('\n', out);
     hr_sim_find(told, &findings);
     hr_findings_print(&findings, out);

@@ -616,11 +616,20 @@ static bool parse_amount(struct hr_span word, const char *unit, int64_t *ret_num
 }
 
 /* A number of a file may be harder than any that is drawn, but never so large that a sum could overflow. */
+static int64_t number_max(enum hr_sim_fault_kind strike)
+{
+    if (strike == HR_STRIKE_DRIFT) {
+        return HR_SIM_DRIFT_PPM_MAX;
+    }
+    if (strike == HR_STRIKE_STEP_WALL) {
+        return HR_STEP_MS_MAX;
+    }
+    return strike >= HR_FAULT_KINDS ? 1000 : INT64_C(1000000000);
+}
+
 static bool number_is_good(enum hr_sim_fault_kind strike, int64_t number)
 {
-    const int64_t max = strike == HR_STRIKE_DRIFT  ? HR_SIM_DRIFT_PPM_MAX
-                        : strike >= HR_FAULT_KINDS ? 1000
-                                                   : INT64_C(1000000000);
+    const int64_t max = number_max(strike);
     int64_t min = ranges[strike][0] < 0 ? -max : 1;
     return number >= min && number <= max;
 }

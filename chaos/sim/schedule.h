@@ -31,7 +31,7 @@
     X(STOP, "stop", 1, "", "the process is stopped cleanly and later restarted")                                \
     X(PAUSE, "pause", 1, "", "the process is paused, as by SIGSTOP; its clocks keep running")                   \
     X(SLOW, "slow", 1, "us", "each request waits this long before the node reads it")                           \
-    X(STEP_WALL, "step-wall", 1, "ms", "the wall clock is stepped and later stepped back")                      \
+    X(STEP_WALL, "step-wall", 1, "ms", "the wall clock is stepped by up to 40d, and later stepped back")        \
     X(DRIFT, "drift", 1, "ppm", "the steady clock runs too fast, or too slow if negative")                      \
     X(DISK_SLOW, "disk-slow", 1, "ms", "each sync of the disk takes this long")                                 \
     X(DISK_FAIL, "disk-fail", 1, "", "each sync of the disk fails")                                             \
@@ -145,6 +145,7 @@ hr_ns hr_striking_returns_at(const struct hr_striking *striking, struct hr_sim_s
                              uint32_t node);
 
 #define HR_SCHEDULE_MAX 65536
+#define HR_STEP_MS_MAX (INT64_C(40) * 86400 * 1000) /* of one step-wall, either way */
 
 struct hr_schedule {
     struct hr_striking *all; /* in the order of `from` */

@@ -30,8 +30,10 @@ struct hr_sim_options {
     uint64_t seed;
     struct hr_sim_shape shape;
     hr_ns lasts_ns; /* all phases together: HR_SIM_NS_MIN to HR_SIM_NS_MAX */
-    uint32_t rps;   /* of all clients together, 1 to HR_SIM_RPS_MAX */
-    uint32_t keys;  /* different values of each attribute that tells counters apart, 1 to HR_SIM_KEYS_MAX */
+    hr_ns
+        start_ns; /* the Unix time at which it begins, HR_SIM_START_NS_MIN to HR_SIM_START_NS_MAX; 0: near a new year */
+    uint32_t rps; /* of all clients together, 1 to HR_SIM_RPS_MAX */
+    uint32_t keys; /* different values of each attribute that tells counters apart, 1 to HR_SIM_KEYS_MAX */
     hr_ns flush_interval_ns;
     hr_ns urgent_ns;                     /* a spent loose quota is denied everywhere by then; 0: not under faults */
     uint32_t workers;                    /* of each node that is not alone, 1 to HR_SIM_WORKERS_MAX */
@@ -47,7 +49,9 @@ struct hr_sim_options {
 
 #define HR_SIM_NS_MIN (20 * HR_NS_PER_S)
 #define HR_SIM_NS_MAX (INT64_C(100000) * 3600 * HR_NS_PER_S)
-#define HR_SIM_TRAFFIC_FROM_NS (4 * HR_NS_PER_S) /* by then a cluster has formed */
+#define HR_SIM_START_NS_MIN (INT64_C(946684800) * HR_NS_PER_S)  /* 2000-01-01 */
+#define HR_SIM_START_NS_MAX (INT64_C(3471292800) * HR_NS_PER_S) /* 2080-01-01 */
+#define HR_SIM_TRAFFIC_FROM_NS (4 * HR_NS_PER_S)                /* by then a cluster has formed */
 #define HR_SIM_RPS_MAX 1000000
 #define HR_SIM_KEYS_MAX 1000000
 #define HR_SIM_CUSTOMERS_MAX 100000

@@ -11,6 +11,8 @@
 #define CONGESTED_QUEUE_BYTES (128U << 10)   /* a socket's send buffer */
 #define ENDED_DELAY_NS_MAX (3 * HR_NS_PER_S) /* more than one random fault adds */
 
+#define STEPS_NS_MAX (10 * HR_STEP_MS_MAX * HR_NS_PER_MS) /* of all that strike one clock at a time */
+
 #define STANDALONE_SETTLES_NS (8 * HR_NS_PER_S) /* longer than a round of signals */
 
 /* What strikes a node now, all together. */
@@ -109,7 +111,8 @@ static void add_to_node(struct condition *condition, const struct hr_striking *s
         condition->slow_ns += number * HR_NS_PER_US;
         break;
     case HR_STRIKE_STEP_WALL:
-        condition->stepped_ns += number * HR_NS_PER_MS;
+        condition->stepped_ns =
+            hr_min(hr_max(condition->stepped_ns + number * HR_NS_PER_MS, -STEPS_NS_MAX), STEPS_NS_MAX);
         break;
     case HR_STRIKE_DRIFT:
         condition->drift_ppm += number;

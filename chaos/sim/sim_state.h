@@ -21,7 +21,7 @@
 #include "node/core/backup/step.h"
 #include "node/core/placement_check.h"
 
-/* When a run begins, for those who look at clocks: 2026-01-01. Inside, `at` is since then. */
+/* 2026-01-01, near which a run begins unless it has a start time. Inside, `at` is the time since it began. */
 #define HR_SIM_EPOCH_NS (INT64_C(1767225600) * HR_NS_PER_S)
 
 enum hr_sim_kind {
@@ -302,12 +302,15 @@ static inline void hr_sim_fold(struct hr_sim *sim, uint64_t value)
     sim->trace = mixed ^ mixed >> 29;
 }
 
-/* A run begins as a year does. With an operator it begins later, so that no node's clock is still in the previous
- * period of a quota. Half of the other generated runs with right clocks have the new year after a third of their time.
- */
+/* A run without a start time begins as a year does. With an operator it begins later, so that no node's clock is still
+ * in the previous period of a quota. Half of the other generated runs with right clocks have the new year after a third
+ * of their time. */
 static inline hr_ns hr_sim_epoch(const struct hr_sim *sim)
 {
     const struct hr_sim_options *options = sim->options;
+    if (options->start_ns != 0) {
+        return options->start_ns;
+    }
     if (options->has_operator) {
         return HR_SIM_EPOCH_NS + 60 * HR_NS_PER_S;
     }

@@ -10,7 +10,7 @@ _headroom_chaos_options() {
     links) echo "--netns $common" ;;
     sim)
         echo "--seed --seeds --hours --caps --schedule --faults --no-shrink --rps --keys --flush --workers --route" \
-            --ids --clocks \
+            --ids --clocks --start \
             "--workload --layout --loose --policy --quotas --operator $shared $common"
         ;;
     *) echo "$common" ;;

@@ -11,7 +11,7 @@
 #include "limiter/policy/amount_text.h"
 #include "node/text/suggestion.h"
 
-#define ROWS_MAX 32
+#define ROWS_MAX 40
 #define HELP_COLUMNS 100
 #define FIRST_CODE 256 /* getopt_long returns this plus the row's index, which no short option can equal */
 

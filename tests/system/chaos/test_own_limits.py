@@ -122,6 +122,31 @@ class Simulated(Case):
         self.assertEqual((trial["admitted"], run["denied"]), (run["admitted"], 0))
         self.assertRegex(self.prints("report runs"), r"(?m)^  trial( +-){6} +not compared$")
 
+    def test_a_global_limit_that_the_shape_does_not_share_is_never_called_exact(self):
+        self.write("l.yaml", "limits: [{name: all, key: k, quota: 20/day, scope: global, cap: loose},"
+                             " {name: own, key: j, quota: 20/day}]\n")
+        for shape in ("--regions 2 --nodes 1", "--regions 1 --nodes 2"):
+            with self.subTest(shape=shape):
+                command = f"sim --limits l.yaml {shape} --lasts 20s --faults none"
+                self.write("runs", self.prints(f"{command} --json"))
+                for text in (self.prints(command), self.prints("report runs")):
+                    self.assertRegex(text, r"(?m)^  all .*   not shared\n  own .*   exact$")
+        self.assertNotIn("not shared", self.prints(f"sim --limits l.yaml {SMALL} --faults none"))
+
+    def test_a_run_that_starts_before_the_end_of_a_month_gets_the_quota_of_both_months(self):
+        self.write("l.yaml", "limits: [{name: q, quota: 10/month, scope: global, cap: loose}]\n")
+        self.write("r.jsonl", line(0, attributes={"region": "eu"}) + line(0.25, attributes={"region": "eu"}))
+        command = f"sim --limits l.yaml --requests r.jsonl {SMALL} --faults none --start"
+        for start, admitted in (("2028-02-29T23:59:45Z", 20), ("2028-03-01T00:59:45+01:00", 20),
+                                ("2028-02-28T23:59:45Z", 10), ("2028-02-29", 10)):
+            with self.subTest(start=start):
+                run = self.result(f"{command} {start}")
+                self.assertEqual((run["admitted"], run["central"]["central_admitted"]), (admitted, admitted))
+        self.assertEqual(self.result(run["command"].removeprefix("headroom-chaos "))["trace"], run["trace"])
+        for start in ("tomorrow", "2027-02-29", "1999-12-31", "2080-01-01", "2028-02-29T23:59:45"):
+            self.fails("--start must be a date, or a time such as 2026-01-31T23:59:30Z, from 2000 to 2079 "
+                       "(see headroom-chaos sim --help)", f"sim --start {start}")
+
     def test_recorded_requests_keep_their_costs_keys_regions_and_times(self):
         self.write("l.yaml", "limits: [{name: l, key: k, rate: 10/h}, {name: other, key: k, rate: 1/h, when: {k: c}}]")
         self.write("r.jsonl", line(0, attributes={"k": "a", "region": "eu"}, cost=6) +
