@@ -74,7 +74,7 @@ core.register_action("headroom", {"http-req"}, function(txn, address, names)
         end
         return
     end
-    local reply = txn:reply{status = response.status, body = txn.sf:method() ~= "HEAD" and response.body or nil}
+    local reply = txn:reply{status = response.status, body = response.body}
     for _, name in ipairs(SHOWN) do
         if header(name) then
             reply:add_header(name, header(name))
