@@ -49,6 +49,16 @@ static void note_doubt(struct hr_notes *notes, const char *doubt)
     }
 }
 
+static void note_refusals(struct hr_notes *notes, const struct hr_api_refusals *refusals,
+                          const struct hr_limits_file *file)
+{
+    for (uint32_t i = 0; i < refusals->count; i++) {
+        if (hr_api_refusal_is_unused(&refusals->at[i], file->limits, file->limit_count, file->policy)) {
+            hr_notes_add(notes, HR_API_REFUSAL_UNUSED_FORMAT, refusals->at[i].name);
+        }
+    }
+}
+
 /* node: the node file that names it, or NULL. NULL: it cannot be read, or a node would refuse it. */
 static struct hr_limits_file *read_limits(const char *path, const struct hr_node_config *node, struct hr_notes *notes,
                                           struct hr_problem *ret_problem)
@@ -66,6 +76,7 @@ static struct hr_limits_file *read_limits(const char *path, const struct hr_node
         }
     }
     if (node != NULL) {
+        note_refusals(notes, &node->api.refusals, file);
         hr_notes_add_gateways(notes, file,
                               (struct hr_gateway_doors){.has_forward_auth = node->listen.api.host[0] != '\0',
                                                         .has_envoy = node->listen.grpc.host[0] != '\0',

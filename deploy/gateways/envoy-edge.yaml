@@ -12,6 +12,18 @@ static_resources:
                 stat_prefix: edge
                 use_remote_address: true # the client is the peer, whatever X-Forwarded-For says
                 common_http_protocol_options: {headers_with_underscores_action: DROP_HEADER} # CGI reads X_Api_Key as X-Api-Key
+                local_reply_config: # the statuses of api.refusals
+                  mappers:
+                    - status_code: 402
+                      filter:
+                        metadata_filter:
+                          match_if_key_not_found: false
+                          matcher: {filter: envoy.filters.http.ratelimit, path: [{key: headroom_status}], value: {string_match: {exact: "402"}}}
+                    - status_code: 403
+                      filter:
+                        metadata_filter:
+                          match_if_key_not_found: false
+                          matcher: {filter: envoy.filters.http.ratelimit, path: [{key: headroom_status}], value: {string_match: {exact: "403"}}}
                 route_config:
                   virtual_hosts:
                     - name: app

@@ -17,6 +17,18 @@ static_resources:
                       "@type": type.googleapis.com/envoy.extensions.http.original_ip_detection.xff.v3.XffConfig
                       xff_trusted_cidrs: {cidrs: [{address_prefix: 10.0.1.0, prefix_len: 24}]}
                 common_http_protocol_options: {headers_with_underscores_action: DROP_HEADER} # CGI reads X_Api_Key as X-Api-Key
+                local_reply_config: # the statuses of api.refusals
+                  mappers:
+                    - status_code: 402
+                      filter:
+                        metadata_filter:
+                          match_if_key_not_found: false
+                          matcher: {filter: envoy.filters.http.ratelimit, path: [{key: headroom_status}], value: {string_match: {exact: "402"}}}
+                    - status_code: 403
+                      filter:
+                        metadata_filter:
+                          match_if_key_not_found: false
+                          matcher: {filter: envoy.filters.http.ratelimit, path: [{key: headroom_status}], value: {string_match: {exact: "403"}}}
                 route_config:
                   virtual_hosts:
                     - name: app

@@ -297,5 +297,6 @@ const struct hr_config_key hr_api_keys[] = {
     {"max_delay", AT(max_delay_ns), HR_KEY_DURATION(60 * HR_NS_PER_S, "from 1ms to 1m"), .preset = 5 * HR_NS_PER_S},
     {"x_ratelimit_headers", AT(x_ratelimit_headers), HR_KEY_BOOL},
     {"hold_slots", AT(hold_slots), HR_KEY_BOOL},
+    {"refusals", AT(refusals), .read = hr_api_refusals_read, .is_listed_last = true},
     {0},
 };

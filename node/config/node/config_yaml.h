@@ -3,7 +3,7 @@
  * file, line and column; nothing half-loaded is ever returned.
  *
  * Thread: any. Memory: one struct of plain data, the caller's; nothing in it has to be freed and it may be copied. It
- * is some 160 KiB: keep it off small stacks. Reads only the node file itself; limits and the secret are read by
+ * is some 200 KiB: keep it off small stacks. Reads only the node file itself; limits and the secret are read by
  * hr_limits_file_load, hr_secret_read and hr_secret_keep. */
 #ifndef HR_NODE_CONFIG_NODE_CONFIG_YAML_H
 #define HR_NODE_CONFIG_NODE_CONFIG_YAML_H

@@ -9,9 +9,44 @@
 #include <stdint.h>
 
 #include "limiter/policy/limit.h"
+#include "limiter/policy/policy.h"
 #include "node/config/node/config_values.h"
 #include "node/metrics/label_counts.h"
 #include "node/metrics/safe_attributes.h"
+
+/* --- refusals_config.c ---
+ * `api.refusals` of a node file: an API's own answers to the denials of some limits and rules
+ * (docs/reference/http.md). */
+
+#define HR_API_REFUSALS_MAX 32
+#define HR_API_REFUSAL_TYPE_BYTES_MAX 100
+#define HR_API_REFUSAL_BODY_BYTES_MAX 1024 /* for nginx it is sent as a header (node/door/http/verdict.c) */
+
+struct hr_api_refusal {
+    char name[HR_LIMIT_NAME_BYTES_MAX + 1]; /* of the limit or rule */
+    uint32_t status;                        /* 402, 403 or 429 */
+
+    /* Both are empty if only the status changes. The body has no control characters but tabs and line breaks. */
+    char content_type[HR_API_REFUSAL_TYPE_BYTES_MAX + 1];
+    char body[HR_API_REFUSAL_BODY_BYTES_MAX + 1];
+};
+
+struct hr_api_refusals {
+    uint32_t count;
+    struct hr_api_refusal at[HR_API_REFUSALS_MAX];
+};
+
+hr_config_reader hr_api_refusals_read; /* into a zero-filled struct hr_api_refusals */
+
+/* NULL: none has this name. */
+const struct hr_api_refusal *hr_api_refusals_find(const struct hr_api_refusals *refusals, struct hr_span name);
+
+/* True if no limit or rule has its name. That is no error, since limits change while a node runs. policy may be NULL.
+ */
+bool hr_api_refusal_is_unused(const struct hr_api_refusal *refusal, const struct hr_limit *limits, uint32_t limit_count,
+                              const struct hr_policy *policy);
+
+#define HR_API_REFUSAL_UNUSED_FORMAT "api.refusals has an answer for %s, but no limit or rule has that name"
 
 /* --- api_config.c ---
  * The `api` section of a node file: how forward auth reads a gateway's requests and answers them
@@ -55,6 +90,8 @@ struct hr_api_config {
     uint64_t max_delay_ns;
     bool x_ratelimit_headers;
     bool hold_slots;
+
+    struct hr_api_refusals refusals;
 };
 
 void hr_api_config_init(struct hr_api_config *config);

@@ -10,6 +10,19 @@ void hr_announce_doubt(const struct hr_control *control, const char *doubt)
     }
 }
 
+static void announce_unused_refusals(const struct hr_control *control)
+{
+    const struct hr_api_refusals *refusals = &control->config->api.refusals;
+    const struct hr_limit_set *set = hr_catalog_set(control->catalog);
+    for (uint32_t i = 0; i < refusals->count; i++) {
+        if (hr_api_refusal_is_unused(&refusals->at[i], set->limits, set->limit_count, set->policy)) {
+            char doubt[sizeof(HR_API_REFUSAL_UNUSED_FORMAT) + HR_LIMIT_NAME_BYTES_MAX];
+            (void)snprintf(doubt, sizeof(doubt), HR_API_REFUSAL_UNUSED_FORMAT, refusals->at[i].name);
+            hr_announce_doubt(control, doubt);
+        }
+    }
+}
+
 /* An address is empty if its door is off. */
 struct addresses {
     char of[HR_DOOR_COUNT][HR_ADDRESS_TEXT_BYTES];
@@ -55,6 +68,7 @@ void hr_announce_ready(const struct hr_control *control, const char *dev_data)
     }
     hr_announce_doubt(control, hr_node_config_doubt(control->config));
     hr_announce_doubt(control, hr_node_config_exposure(control->config));
+    announce_unused_refusals(control);
     const char *note;
     bool serves_envoy = addresses.of[HR_DOOR_GRPC][0] != '\0' || control->config->envoy.folder[0] != '\0' ||
                         control->config->envoy.native_domain_count > 0;

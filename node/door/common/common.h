@@ -15,6 +15,7 @@
 #include "node/door/http/request.h"
 #include "node/text/attribute_text.h"
 #include "rpc/api/fault.h"
+#include "rpc/api/response.h"
 #include "rpc/msgpack/pack_msgpack.h"
 
 /* --- client_address.c ---
@@ -151,6 +152,13 @@ HR_MUST bool hr_http_path_is_clear(struct hr_span target, struct hr_fault *ret_f
 /* The path as a server reads it that normalizes nothing: escapes but those of slashes and backslashes are decoded
  * once. Where it differs from hr_http_path, an allow rule must hold for both. It is a valid value in `room`. */
 struct hr_span hr_http_literal_path(struct hr_span target, char room[HR_ATTRIBUTE_VALUE_BYTES_MAX]);
+
+/* --- refusal.c ---
+ * Refusal: which entry of api.refusals answers a decision. */
+
+/* NULL: the usual answer. That is kept for a degraded denial, and in place of a 402 if paying would not help. */
+const struct hr_api_refusal *hr_api_refusal_for(const struct hr_api_refusals *refusals,
+                                                const struct hr_response_decision *decision);
 
 /* --- seconds ---
  * Times as the doors report them. */

@@ -142,6 +142,9 @@ char *hr_envoy_metrics(const struct hr_envoy_tree *tree);
 /* Likewise: the time of a check that a report may refund, in milliseconds since 1970. */
 #define HR_ENVOY_REFUND_KEY "headroom_refundable"
 
+/* In dynamic metadata: the status of a refusal. The protocol has no field for it, so the recipes map this one. */
+#define HR_ENVOY_STATUS_KEY "headroom_status"
+
 /* True if the request asks for this call: check, charge, refund or report. One that asks for any of the last three, or
  * has leases, comes after the work and is no check. */
 bool hr_envoy_native_wants(const struct hr_envoy_request *request, enum hr_method method);

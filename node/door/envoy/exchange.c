@@ -38,7 +38,8 @@ struct hr_envoy_exchange {
     bool is_native;
     bool has_fault, is_refused; /* is_refused: the fault is no outage */
     struct hr_fault fault;
-    struct json_t *metadata; /* or NULL */
+    const struct hr_api_refusal *refusal; /* or NULL */
+    struct json_t *metadata;              /* or NULL */
     struct hr_envoy_status *statuses;
     struct item *items;
     char *names; /* room for the limits' names, not used yet */
@@ -458,6 +459,19 @@ static struct hr_envoy_exchange *begin_native(struct hr_channel *channel, const 
     return exchange;
 }
 
+static void choose_refusal(struct hr_envoy_exchange *exchange, const struct hr_response_decision *decision)
+{
+    if (switches_of(exchange->channel)->is_shadow) { /* the request passes */
+        return;
+    }
+    exchange->refusal = hr_api_refusal_for(&exchange->channel->config->api.refusals, decision);
+    if (exchange->refusal != NULL) {
+        struct hr_digits digits;
+        const struct hr_span status = hr_digits_of(exchange->refusal->status, &digits);
+        exchange->metadata = hr_envoy_metadata_with(exchange->metadata, HR_ENVOY_STATUS_KEY, status);
+    }
+}
+
 /* Envoy keeps the leases as dynamic metadata, and the recipes send them back when the response has ended. */
 static void read_decision(struct hr_envoy_exchange *exchange, struct hr_span result)
 {
@@ -475,6 +489,7 @@ static void read_decision(struct hr_envoy_exchange *exchange, struct hr_span res
         return;
     }
     exchange->statuses[0] = hr_envoy_native_status(&decision, exchange->names);
+    choose_refusal(exchange, &decision);
     for (uint32_t i = 0; i < decision.row_count; i++) {
         if (decision.rows[i].has_lease) {
             hr_hex_write(decision.rows[i].lease, leases + bytes);
@@ -555,6 +570,7 @@ const struct hr_fault *hr_envoy_exchange_result(const struct hr_envoy_exchange *
                                                .is_one_decision = exchange->is_native,
                                                .status_count = exchange->count,
                                                .statuses = exchange->statuses,
+                                               .refusal = exchange->refusal,
                                                .metadata = exchange->metadata};
     if (ret_response->is_over && exchange->is_refused && hr_fault_kind_of(exchange->fault.code) == HR_FAULT_FULL) {
         ret_response->headers = (struct hr_envoy_headers){1, {{"Headroom-Reason", HR_FULL_REASON}}};

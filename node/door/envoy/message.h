@@ -14,7 +14,7 @@
 #include "rpc/api/fault.h"
 
 #define HR_ENVOY_DESCRIPTORS_MAX 1024 /* in one request */
-#define HR_ENVOY_HEADERS_MAX 18       /* two for each unit, three for the tightest limit, and a reason */
+#define HR_ENVOY_HEADERS_MAX 18       /* two for each unit, three for the tightest limit, and a reason or a type */
 
 struct json_t; /* metadata_jansson.c */
 
@@ -78,8 +78,9 @@ struct hr_envoy_response {
     bool is_one_decision; /* all statuses are the same */
     uint32_t status_count;
     const struct hr_envoy_status *statuses;
-    const struct hr_fault *complaint; /* why the request cannot be checked, for the client; or NULL */
-    struct json_t *metadata;          /* or NULL */
+    const struct hr_fault *complaint;     /* why the request cannot be checked, for the client; or NULL */
+    const struct hr_api_refusal *refusal; /* the API's own answer to the client; or NULL */
+    struct json_t *metadata;              /* or NULL */
     struct hr_envoy_headers headers, request_headers;
 };
 

@@ -4,21 +4,27 @@
 
 /* --- responses --- */
 
-static void send_response(struct hr_http_session *session, struct hr_http_pending *pending, unsigned status,
-                          struct hr_packer *headers, const struct hr_packer *body)
+static struct hr_span packed_or_empty(const struct hr_packer *text)
 {
-    if (status != 200) { /* the application says who may read its own response */
+    return hr_packer_fits(text) ? hr_packer_bytes(text) : HR_SPAN("");
+}
+
+static void send_response(struct hr_http_session *session, struct hr_http_pending *pending,
+                          struct hr_http_response response, struct hr_packer *headers)
+{
+    if (response.status != 200) { /* the application says who may read its own response */
         hr_http_write_cors_headers(headers, pending->origin);
     }
-    const struct hr_http_response response = {
-        .status = status,
-        .content_type = status == 200 ? NULL : HR_HTTP_PROBLEM_TYPE,
-        .headers = hr_packer_fits(headers) ? hr_packer_bytes(headers) : HR_SPAN(""),
-        .body = hr_packer_fits(body) ? hr_packer_bytes(body) : HR_SPAN(""),
-    };
+    response.headers = packed_or_empty(headers);
     hr_http_respond(session, pending, &response);
     hr_http_buffer_free(session, &pending->decision);
     hr_http_buffer_free(session, &pending->literal);
+}
+
+static struct hr_http_response problem_of(unsigned status, const struct hr_packer *body)
+{
+    return (struct hr_http_response){
+        .status = status, .content_type = HR_HTTP_PROBLEM_TYPE, .body = packed_or_empty(body)};
 }
 
 static void respond(struct hr_http_session *session, struct hr_http_pending *pending,
@@ -26,11 +32,22 @@ static void respond(struct hr_http_session *session, struct hr_http_pending *pen
 {
     char headers_room[HR_HTTP_VERDICT_HEADERS_BYTES_MAX], body_room[HR_HTTP_PROBLEM_BYTES_MAX];
     struct hr_packer headers = {headers_room, sizeof(headers_room), 0}, body = {body_room, sizeof(body_room), 0};
-    hr_http_write_verdict_headers(&headers, decision, &session->channel->config->api);
-    if (!decision->allowed) {
-        hr_http_write_denial(&body, decision);
+    const struct hr_api_config *config = &session->channel->config->api;
+    const struct hr_api_refusal *refusal = hr_api_refusal_for(&config->refusals, decision);
+    struct hr_http_response response = {.status = hr_http_verdict_status(decision, refusal), .body = HR_SPAN("")};
+    hr_http_write_verdict_headers(&headers, decision, config);
+
+    if (refusal != NULL && refusal->body[0] != '\0') {
+        response.content_type = refusal->content_type;
+        response.body = hr_span_of(refusal->body);
+        if (pending->form.route == HR_HTTP_ROUTE_AUTH_403) {
+            hr_http_write_refusal_headers(&headers, refusal);
+        }
+    } else if (!decision->allowed) {
+        hr_http_write_denial(&body, decision, response.status);
+        response = problem_of(response.status, &body);
     }
-    send_response(session, pending, hr_http_verdict_status(decision), &headers, &body);
+    send_response(session, pending, response, &headers);
 }
 
 static void respond_full(struct hr_http_session *session, struct hr_http_pending *pending)
@@ -51,7 +68,7 @@ static void respond_fault(struct hr_http_session *session, struct hr_http_pendin
         return;
     case HR_FAULT_BAD_REQUEST:
         hr_http_write_problem(&body, 400, fault);
-        send_response(session, pending, 400, &headers, &body);
+        send_response(session, pending, problem_of(400, &body), &headers);
         return;
     case HR_FAULT_OUTAGE:
         hr_http_respond_fault(session, pending, hr_http_status_of(fault->code), fault);

@@ -61,8 +61,8 @@ void hr_http_route_answer(struct hr_http_session *session, const struct hr_call_
 /* Those limits, a lease for every limit, and the CORS headers. */
 #define HR_HTTP_VERDICT_HEADERS_BYTES_MAX (8192 + HR_HTTP_CORS_HEADERS_BYTES_MAX)
 
-/* 200; 403 if a rule denies; else 429. */
-unsigned hr_http_verdict_status(const struct hr_response_decision *decision);
+/* 200; the status of the refusal, which may be NULL; 403 if a rule denies; else 429. */
+unsigned hr_http_verdict_status(const struct hr_response_decision *decision, const struct hr_api_refusal *refusal);
 
 void hr_http_write_verdict_headers(struct hr_packer *text, const struct hr_response_decision *decision,
                                    const struct hr_api_config *config);
@@ -70,7 +70,10 @@ void hr_http_write_verdict_headers(struct hr_packer *text, const struct hr_respo
 /* Lets a page of that origin read a refusal and its headers. origin: of hr_api_config_cors_origin. */
 void hr_http_write_cors_headers(struct hr_packer *text, const char *origin);
 
+/* A refusal's body and its type as headers, because nginx's auth_request reads no body. The body becomes one line. */
+void hr_http_write_refusal_headers(struct hr_packer *text, const struct hr_api_refusal *refusal);
+
 /* The problem of a denial. End users read it, so it says nothing of nodes or keys. */
-void hr_http_write_denial(struct hr_packer *text, const struct hr_response_decision *decision);
+void hr_http_write_denial(struct hr_packer *text, const struct hr_response_decision *decision, unsigned status);
 
 #endif

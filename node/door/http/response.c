@@ -16,6 +16,7 @@ struct hr_span hr_http_status_text(unsigned status)
         {403, "Forbidden"},
         {400, "Bad Request"},
         {401, "Unauthorized"},
+        {402, "Payment Required"},
         {404, "Not Found"},
         {405, "Method Not Allowed"},
         {408, "Request Timeout"},

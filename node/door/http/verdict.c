@@ -7,17 +7,33 @@
 /* The largest integer of a structured field (RFC 9651, 3.3.1). */
 #define FIELD_INTEGER_MAX UINT64_C(999999999999999)
 
+/* nginx takes a response whose head is over 4 KiB for an outage, and may then let the request pass. */
+#define POLICY_BYTES_MAX (2 * HR_LIMIT_NAME_BYTES_MAX + 96) /* a limit's two items */
+#define OTHER_HEADERS_BYTES_MAX 320                         /* X-RateLimit-*, Retry-After, and the names of the rest */
+_Static_assert(HR_HTTP_STATUS_BYTES_MAX + HR_HTTP_POLICIES_MAX * POLICY_BYTES_MAX + HR_HTTP_CORS_HEADERS_BYTES_MAX +
+                       HR_API_REFUSAL_TYPE_BYTES_MAX + HR_API_REFUSAL_BODY_BYTES_MAX + OTHER_HEADERS_BYTES_MAX <=
+                   4096,
+               "the head of a denial fits nginx's buffer");
+
 struct policies {
     uint32_t count;
     const struct hr_response_row *rows[HR_HTTP_POLICIES_MAX];
 };
 
-unsigned hr_http_verdict_status(const struct hr_response_decision *decision)
+static bool is_by_rule(const struct hr_response_decision *decision)
+{
+    return hr_span_equal(decision->reason, HR_SPAN("rule"));
+}
+
+unsigned hr_http_verdict_status(const struct hr_response_decision *decision, const struct hr_api_refusal *refusal)
 {
     if (decision->allowed) {
         return 200;
     }
-    return hr_span_equal(decision->reason, HR_SPAN("rule")) ? 403 : 429;
+    if (refusal != NULL) {
+        return refusal->status;
+    }
+    return is_by_rule(decision) ? 403 : 429;
 }
 
 /* When the limit is whole again; for a limit that denies, when a retry fits, so that it agrees with Retry-After. */
@@ -195,14 +211,24 @@ void hr_http_write_cors_headers(struct hr_packer *text, const char *origin)
     }
 }
 
-void hr_http_write_denial(struct hr_packer *text, const struct hr_response_decision *decision)
+void hr_http_write_refusal_headers(struct hr_packer *text, const struct hr_api_refusal *refusal)
 {
-    unsigned status = hr_http_verdict_status(decision);
+    HR_HTTP_PUT(text, "X-Headroom-Content-Type: ");
+    hr_pack_raw(text, refusal->content_type, strlen(refusal->content_type));
+    HR_HTTP_PUT(text, "\r\nX-Headroom-Body: ");
+    for (const char *at = refusal->body; *at != '\0'; at++) {
+        hr_pack_byte(text, *at == '\r' || *at == '\n' ? (uint8_t)' ' : (uint8_t)*at);
+    }
+    HR_HTTP_PUT(text, "\r\n");
+}
+
+void hr_http_write_denial(struct hr_packer *text, const struct hr_response_decision *decision, unsigned status)
+{
     hr_http_begin_problem(text, status);
     if (hr_span_equal(decision->reason, HR_SPAN(HR_FULL_REASON))) {
         HR_HTTP_PUT(text, "the rate limiter has no room for this request");
     } else {
-        hr_json_characters(text, status == 403 ? HR_SPAN("denied by the rule ") : HR_SPAN("over the limit "));
+        hr_json_characters(text, is_by_rule(decision) ? HR_SPAN("denied by the rule ") : HR_SPAN("over the limit "));
         hr_json_characters(text, decision->decided_by);
     }
     HR_HTTP_PUT(text, "\",\"decided_by\":\"");

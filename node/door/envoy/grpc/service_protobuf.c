@@ -1,5 +1,6 @@
 #include <envoy/service.pb-c.h>
 
+#include "base/assert.h"
 #include "node/door/envoy/envoy.h"
 #include "node/door/envoy/grpc/arena_protobuf.h"
 #include "node/door/envoy/grpc/grpc.h"
@@ -149,15 +150,32 @@ struct whole_headers {
     wire_header headers[HR_ENVOY_HEADERS_MAX], *pointers[HR_ENVOY_HEADERS_MAX];
 };
 
+static void fill_header(struct whole_headers *whole, size_t index, const char *name, const char *value)
+{
+    hr_assert(index < HR_ENVOY_HEADERS_MAX);
+    whole->pointers[index] = &whole->headers[index];
+    envoy__config__core__v3__header_value__init(&whole->headers[index]);
+    whole->headers[index].key = hr_binary_of_span(hr_span_of(name));
+    whole->headers[index].value = hr_binary_of_span(hr_span_of(value));
+}
+
 static wire_header **fill_headers(struct whole_headers *whole, const struct hr_envoy_headers *headers)
 {
     for (uint32_t i = 0; i < headers->count; i++) {
-        whole->pointers[i] = &whole->headers[i];
-        envoy__config__core__v3__header_value__init(&whole->headers[i]);
-        whole->headers[i].key = hr_binary_of_span(hr_span_of(headers->at[i].name));
-        whole->headers[i].value = hr_binary_of_span(hr_span_of(headers->at[i].value));
+        fill_header(whole, i, headers->at[i].name, headers->at[i].value);
     }
     return whole->pointers;
+}
+
+/* What Envoy's client reads. `headers` are those of `wire`. */
+static void fill_body(wire_response *wire, struct whole_headers *headers, const struct hr_envoy_response *response)
+{
+    if (response->complaint != NULL) {
+        wire->raw_body = hr_binary_of_span(hr_fault_text(response->complaint));
+    } else if (response->refusal != NULL && response->refusal->body[0] != '\0') {
+        wire->raw_body = hr_binary_of_span(hr_span_of(response->refusal->body));
+        fill_header(headers, wire->n_response_headers_to_add++, "Content-Type", response->refusal->content_type);
+    }
 }
 
 bool hr_envoy_protobuf_pack(const struct hr_envoy_response *response, struct hr_packer *out)
@@ -182,8 +200,7 @@ bool hr_envoy_protobuf_pack(const struct hr_envoy_response *response, struct hr_
         wire.response_headers_to_add = fill_headers(&headers, &response->headers);
         wire.n_request_headers_to_add = response->request_headers.count;
         wire.request_headers_to_add = fill_headers(&request_headers, &response->request_headers);
-        wire.raw_body =
-            hr_binary_of_span(response->complaint == NULL ? HR_SPAN("") : hr_fault_text(response->complaint));
+        fill_body(&wire, &headers, response);
         hr_protobuf_pack(&wire.base, out);
     }
     if (response->metadata != NULL) {

@@ -1,0 +1,28 @@
+#include "node/door/common/common.h"
+
+/* A payment ends no penalty, and a region that lacks only its share of a cap gets more from the others. */
+static bool would_payment_help(const struct hr_response_decision *decision)
+{
+    if (hr_span_equal(decision->reason, HR_SPAN("block")) || hr_span_equal(decision->reason, HR_SPAN("challenge"))) {
+        return false;
+    }
+    for (uint32_t i = 0; i < decision->row_count; i++) {
+        if (hr_span_equal(decision->rows[i].name, decision->decided_by)) {
+            return !decision->rows[i].wants_share;
+        }
+    }
+    return true;
+}
+
+const struct hr_api_refusal *hr_api_refusal_for(const struct hr_api_refusals *refusals,
+                                                const struct hr_response_decision *decision)
+{
+    if (decision->allowed || decision->degraded) {
+        return NULL;
+    }
+    const struct hr_api_refusal *refusal = hr_api_refusals_find(refusals, decision->decided_by);
+    if (refusal != NULL && refusal->status == 402 && !would_payment_help(decision)) {
+        return NULL;
+    }
+    return refusal;
+}
