@@ -1,14 +1,12 @@
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/minmax.h"
 #include "cli/client/client.h"
+#include "cli/client/member_table.h"
 #include "cli/commands.h"
-#include "gossip/swim/member.h"
 #include "node/text/value_text.h"
-#include "rpc/msgpack/reader.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom members [--all] [--partitions] [OPTION...]\n"
@@ -23,119 +21,12 @@ static const struct hr_help help = {
     .subcommands = "forget",
 };
 
-enum { NAME, REGION, STATE, RPC, GOSSIP, TEXT_COUNT };
-
-static const char *const titles[TEXT_COUNT] = {"name", "region", "state", "rpc", "gossip"};
-
-struct row {
-    struct hr_span texts[TEXT_COUNT];
-    uint64_t incarnation;
-    uint32_t owned, stood_by;
-};
-
-struct table {
-    uint64_t view;
-    bool has_partitions;
-    uint32_t count, hidden_count;
-    struct row rows[HR_MEMBERS_MAX];
-};
-
-/* --- reading --- */
-
-static bool read_row(struct hr_span map, struct row *row)
-{
-    *row = (struct row){.incarnation = 0};
-    const struct hr_map_field fields[] = {
-        {"name", .text = &row->texts[NAME], .is_strict = true},
-        {"region", .text = &row->texts[REGION], .is_strict = true},
-        {"state", .text = &row->texts[STATE], .is_strict = true},
-        {"rpc", .text = &row->texts[RPC], .is_strict = true},
-        {"gossip", .text = &row->texts[GOSSIP], .is_strict = true},
-        {"incarnation", .whole = &row->incarnation, .is_strict = true},
-        {0},
-    };
-    return hr_map_read(map, fields) == HR_OK;
-}
-
-/* Each item is the index of a row, or -1. */
-static bool count_places(struct hr_items places, bool is_owner, struct table *table)
-{
-    for (struct hr_span item; hr_items_next(&places, &item);) {
-        int64_t place = -1;
-        if (hr_unpack_signed(&(struct hr_unpacker){item}, &place) != HR_OK) {
-            return false;
-        }
-        if (place >= 0 && place < (int64_t)table->count) {
-            table->rows[place].owned += is_owner;
-            table->rows[place].stood_by += !is_owner;
-        }
-    }
-    return true;
-}
-
-static bool read_partitions(struct hr_span map, struct table *table)
-{
-    struct hr_items owners = {0}, standbys = {0};
-    const struct hr_map_field fields[] = {
-        {"owners", .items = &owners, .is_required = true},
-        {"standbys", .items = &standbys, .is_required = true},
-        {0},
-    };
-    return hr_map_read(map, fields) == HR_OK && count_places(owners, true, table) &&
-           count_places(standbys, false, table);
-}
-
-static bool read_table(struct hr_span result, struct table *table)
-{
-    struct hr_items members = {0};
-    struct hr_span member, partitions = {0};
-    const struct hr_map_field fields[] = {
-        {"view", .whole = &table->view, .is_required = true},
-        {"members", .items = &members, .is_required = true},
-        {"partitions", .value = &partitions, .is_strict = true},
-        {0},
-    };
-    bool is_valid = hr_map_read(result, fields) == HR_OK && members.left <= HR_MEMBERS_MAX;
-    for (table->count = 0; is_valid && hr_items_next(&members, &member); table->count++) {
-        is_valid = read_row(member, &table->rows[table->count]);
-    }
-    table->has_partitions = partitions.bytes > 0;
-    return is_valid && (!table->has_partitions || read_partitions(partitions, table));
-}
+static const char *const titles[HR_COLUMN_COUNT] = {"name", "region", "state", "rpc", "gossip"};
 
 /* --- printing --- */
 
-/* Numbers count by their value, so eu-2 comes before eu-10. */
-static int compare_names(struct hr_span a, struct hr_span b)
-{
-    char left[HR_MEMBER_NAME_BYTES_MAX + 1], right[HR_MEMBER_NAME_BYTES_MAX + 1];
-    (void)snprintf(left, sizeof(left), "%.*s", (int)a.bytes, a.bytes > 0 ? a.at : "");
-    (void)snprintf(right, sizeof(right), "%.*s", (int)b.bytes, b.bytes > 0 ? b.at : "");
-    return strverscmp(left, right);
-}
-
-static int compare_rows(const void *a, const void *b)
-{
-    const struct row *left = a, *right = b;
-    int order = compare_names(left->texts[REGION], right->texts[REGION]);
-    return order != 0 ? order : compare_names(left->texts[NAME], right->texts[NAME]);
-}
-
-/* A forgotten node has the same state as one that stopped cleanly. */
-static void hide_departed(struct table *table)
-{
-    uint32_t kept = 0;
-    for (const struct row *row = table->rows; row < table->rows + table->count; row++) {
-        if (!hr_span_equal(row->texts[STATE], HR_SPAN("left")) || row->owned + row->stood_by > 0) {
-            table->rows[kept++] = *row;
-        }
-    }
-    table->hidden_count = table->count - kept;
-    table->count = kept;
-}
-
 /* Names and addresses are ASCII: bytes are columns. */
-static int width_of(const struct table *table, int column)
+static int width_of(const struct hr_member_table *table, int column)
 {
     size_t width = strlen(titles[column]);
     for (uint32_t i = 0; i < table->count; i++) {
@@ -150,18 +41,18 @@ static void print_text(struct hr_span text, int width)
     (void)printf("%*s", width - (int)text.bytes + 2, "");
 }
 
-static void print_table(const struct table *table)
+static void print_table(const struct hr_member_table *table)
 {
-    int widths[TEXT_COUNT];
+    int widths[HR_COLUMN_COUNT];
     (void)printf("view %" PRIu64 "\n", table->view);
-    for (int column = 0; column < TEXT_COUNT; column++) {
+    for (int column = 0; column < HR_COLUMN_COUNT; column++) {
         widths[column] = width_of(table, column);
         print_text(hr_span_of(titles[column]), widths[column]);
     }
     (void)puts(table->has_partitions ? "incarnation   owns    standby" : "incarnation");
     for (uint32_t i = 0; i < table->count; i++) {
-        const struct row *row = &table->rows[i];
-        for (int column = 0; column < TEXT_COUNT; column++) {
+        const struct hr_member_row *row = &table->rows[i];
+        for (int column = 0; column < HR_COLUMN_COUNT; column++) {
             print_text(row->texts[column], widths[column]);
         }
         (void)printf("%11" PRIu64, row->incarnation);
@@ -178,19 +69,18 @@ static void print_table(const struct table *table)
 
 static enum hr_err print(const struct hr_ask *ask, bool shows_all, struct hr_span result)
 {
-    static struct table table;
+    static struct hr_member_table table;
     if (ask->json) {
         enum hr_err err = hr_value_print_json(stdout, result);
         (void)fputc('\n', stdout);
         return err;
     }
-    if (!read_table(result, &table)) {
+    if (!hr_member_table_read(result, &table)) {
         return HR_E_INVALID;
     }
     if (!shows_all) {
-        hide_departed(&table);
+        hr_member_table_hide_departed(&table);
     }
-    qsort(table.rows, table.count, sizeof(table.rows[0]), compare_rows);
     print_table(&table);
     return HR_OK;
 }

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/client/client.h"
+#include "cli/client/reload_all.h"
 #include "cli/commands.h"
 #include "node/config/node/config_yaml.h"
 #include "node/daemon/listeners/listeners.h"
@@ -15,10 +16,13 @@
 
 static const struct hr_help help = {
     .before = "usage: headroom reload [--config FILE] [OPTION...]\n"
+              "       headroom reload --all [--region NAME] [OPTION...]\n"
               "\n"
               "Makes one node reread its limits, tokens, certificates and envoy.config, as SIGHUP does, and\n"
-              "prints the result. What the node refuses stays as it was; the rest is applied.\n",
-    .after = "Exit status: 0 all was reloaded, 2 wrong usage or something was refused, 3 the node did not\n"
+              "prints the result. What the node refuses stays as it was; the rest is applied.\n"
+              "With --all, it reloads every node that `headroom members` lists, at the same time, and prints\n"
+              "a row for each. It copies no file.\n",
+    .after = "Exit status: 0 all was reloaded, 2 wrong usage or something was refused, 3 a node did not\n"
              "answer.\n",
 };
 
@@ -44,12 +48,19 @@ static void print_section(struct hr_pair section, struct hr_span result)
 static int print_result(const struct hr_ask *ask, struct hr_span result)
 {
     bool is_reloaded = false;
+    struct hr_span node;
     struct hr_pairs sections;
     struct hr_pair section;
     if (hr_unpack_flag(result, HR_SPAN("reloaded"), &is_reloaded) != HR_OK ||
         hr_pairs_begin(&sections, hr_pairs_find(result, HR_SPAN("errors"))) != HR_OK ||
         (ask->json && hr_value_print_json(stdout, result) != HR_OK)) {
         return HR_EXIT_UNREACHABLE;
+    }
+    if (!ask->json && hr_unpack_text(&(struct hr_unpacker){hr_pairs_find(result, HR_SPAN("node"))}, &node) == HR_OK) {
+        (void)fputs("node: ", stdout);
+        hr_text_print(stdout, node);
+        (void)fputc('\n', stdout);
+        (void)fflush(stdout); /* before any refusal, which goes to stderr */
     }
     while (!ask->json && hr_pairs_next(&sections, &section) == HR_OK) {
         print_section(section, result);
@@ -127,16 +138,25 @@ static int ask_by_socket(const struct hr_ask *ask, const char *path)
 
 int hr_cmd_reload(int argc, char **argv)
 {
-    const char *config = NULL;
+    const char *config = NULL, *region = NULL;
+    bool is_all = false;
     const struct hr_option options[] = {
         {"config", "FILE", "the node file of a node on this machine, which then needs no address, token or TLS",
          .text = &config, .min = 1},
+        {"all", NULL, "reload the nodes of all regions", .flag = &is_all},
+        {"region", "NAME", "with --all, only the nodes of this region", .text = &region, .min = 1},
         {0},
     };
     struct hr_ask ask;
     const struct hr_operands operands = hr_ask_parse(argc, argv, &help, options, &ask);
     if (operands.count > 0) {
         return hr_cmd_usage("unexpected argument: %s", operands.at[0]);
+    }
+    if (is_all) {
+        return config != NULL ? hr_cmd_usage("either --config or --all") : hr_reload_all(&ask, region);
+    }
+    if (region != NULL) {
+        return hr_cmd_usage("--region needs --all");
     }
     if (config != NULL && ask.node != NULL) {
         return hr_cmd_usage("either --config or --node");

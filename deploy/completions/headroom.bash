@@ -17,7 +17,7 @@ _headroom_options() {
     override) echo "--ttl --note --id $ask $common" ;;
     peek) echo "--cost $ask $common" ;;
     incidents | release | renew | status | limits | signals) echo "$ask $common" ;;
-    reload) echo "--config $ask $common" ;;
+    reload) echo "--config --all --region $ask $common" ;;
     explain) echo "--limits --cost --full-path --max-wait $ask $common" ;;
     reset) echo "--limits $ask $common" ;;
     init) echo "--name --add --as --data --layout --listen --tls-name $common" ;;

@@ -45,7 +45,7 @@ eu-1: a reload would be accepted, but some counts would restart or end; long-liv
     def test_a_reload_reports_each_section_whatever_guards_the_port(self):
         node = self.start(node={"workers": 2})
         for _ in range(6):  # each connection may reach another worker
-            self.assertEqual(command(node, "reload"), (0, "limits: reloaded, 4 in force, 0 overruled\n"))
+            self.assertEqual(command(node, "reload"), (0, "node: eu-1\nlimits: reloaded, 4 in force, 0 overruled\n"))
         node.stop()
         self.assertEqual(command(node, "reload", "--config", "node.yaml")[0], 3)
         node.shell("""headroom token new admin ops --append tokens > /dev/null
@@ -55,7 +55,7 @@ eu-1: a reload would be accepted, but some counts would restart or end; long-liv
         node.start()
         cluster.until("it answers", lambda: command(node, "reload", "--config", "node.yaml")[0] == 0)
         self.assertEqual(node.systemctl("reload"),
-                         "limits: reloaded, 4 in force, 0 overruled\nauth: reloaded\ntls: reloaded\n")
+                         "node: eu-1\nlimits: reloaded, 4 in force, 0 overruled\nauth: reloaded\ntls: reloaded\n")
         node.put("cert", "no certificate")
         node.put("limits.yaml", customers.LIMITS)
         status, text = command(node, "reload", "--config", "node.yaml", "--json")
@@ -72,7 +72,8 @@ eu-1: a reload would be accepted, but some counts would restart or end; long-liv
         node.put("envoy/d.yaml", domain)
         node.write(envoy={"config": "envoy"}, listen={"grpc": f"{node.host}:{node.rpc_port + 500}"})
         node.systemctl("start")
-        self.assertEqual(node.systemctl("reload"), "limits: reloaded, 4 in force, 0 overruled\nenvoy: reloaded\n")
+        self.assertEqual(node.systemctl("reload"),
+                         "node: eu-1\nlimits: reloaded, 4 in force, 0 overruled\nenvoy: reloaded\n")
         node.put("envoy/d.yaml", domain.replace("day", "fortnight"))
         node.put("limits.yaml", customers.LIMITS)
         for _ in range(2):  # also when the folder has not changed since it was refused
