@@ -2,24 +2,27 @@
 
 #include "cli/commands.h"
 #include "cli/init/init.h"
+#include "cli/init/init_settings.h"
 #include "limiter/policy/limit.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom init FOLDER REGION=HOST,... [REGION=HOST,...] [OPTION...]\n"
-              "       headroom init FOLDER --add REGION=HOST,... [OPTION...]\n"
+              "       headroom init FOLDER --add [REGION=HOST,...] [OPTION...]\n"
               "\n"
               "Writes all that a cluster with TLS and tokens needs, and prints how to start it:\n"
               "\n"
               "  headroom init prod eu=10.0.1.1,10.0.1.2,10.0.1.3 us=us1.example,us2.example,us3.example\n"
               "\n"
-              "FOLDER/nodes gets a folder for each node, to be copied to its /etc/headroom. FOLDER/clients\n"
+              "FOLDER/nodes gets a folder for each node, which becomes its /etc/headroom. FOLDER/clients\n"
               "gets the addresses, tokens and CA certificate for clients, and FOLDER/ca the key that signs\n"
-              "certificates. A HOST is a name or an IP address. HOST:PORT sets the first of the node's four\n"
-              "ports, which is otherwise 7400. No file is overwritten.\n",
+              "certificates. The Ansible playbook also reads FOLDER/inventory.ini, and the limits, tokens and\n"
+              "settings of all nodes in FOLDER/shared. A HOST is a name or an IP address. HOST:PORT sets the\n"
+              "first of the node's four ports, which is otherwise 7400. No file is overwritten.\n",
     .after = "Exit status: 0 done, 2 wrong usage or a file that cannot be written; then nothing was changed.\n",
 };
 
 #define SERVICE_DATA "/var/lib/headroom"
+#define PLAYBOOK "/usr/share/headroom/ansible/playbook.yaml"
 #define NAME_MUST "be 1 to 64 of a-z, 0-9 and -"
 
 static bool parse_name(const char *text, void *name)
@@ -52,12 +55,25 @@ static bool parse_layout(const char *text, void *to)
 
 /* Instructions */
 
-static void print_copies(const struct hr_init_plan *plan)
+static void print_playbook(const struct hr_init_plan *plan)
 {
-    (void)puts("\nCopy each folder to its machine, as /etc/headroom:");
+    (void)printf("\nWith Headroom's package as %s/headroom.deb, this installs and starts the nodes. Run it again\n"
+                 "after each change to the limits, tokens or settings in %s/shared:\n"
+                 "  ansible-playbook -i %s/" HR_INIT_INVENTORY " " PLAYBOOK "\n",
+                 plan->folder, plan->folder, plan->folder);
+}
+
+static void print_by_hand(const struct hr_init_plan *plan)
+{
+    (void)printf("\nOr do it by hand, and ignore %s/shared. Copy each folder to its machine, as /etc/headroom:\n",
+                 plan->folder);
     for (uint32_t i = plan->old_node_count; i < plan->node_count; i++) {
         (void)printf("  %s/nodes/%s  to  %s\n", plan->folder, plan->nodes[i].name, plan->nodes[i].rpc.host);
     }
+    (void)puts("On each of these machines, with Headroom installed, run as root:\n"
+               "  chown -R headroom: /etc/headroom\n"
+               "  systemctl enable --now --no-block headroomd\n"
+               "  headroom status");
 }
 
 static void print_ports(const struct hr_init_plan *plan)
@@ -79,21 +95,34 @@ static void print_ports(const struct hr_init_plan *plan)
     }
 }
 
+static void print_model(const struct hr_init_plan *plan, const struct hr_init_node *node)
+{
+    const struct hr_init_node *model = hr_init_plan_model(plan, node);
+    (void)printf("%s has the settings and files of %s/nodes/%s.\n", node->name, plan->folder, model->name);
+    if (model->has_host) {
+        (void)printf("note: %s has node.host; set that for %s too\n", model->name, node->name);
+    }
+    for (const struct hr_init_node *other = model + 1; other < plan->nodes + plan->old_node_count; other++) {
+        const struct hr_span section = hr_init_settings_difference(model->settings, other->settings);
+        if (other->region == model->region && section.bytes > 0) {
+            (void)printf("note: %s and %s differ in \"%.*s\"; check which is right for %s\n", model->name, other->name,
+                         (int)section.bytes, section.at, node->name);
+        }
+    }
+}
+
 /* The steps are those of docs/operate/runbook/regions.md. */
 static void print_before_start(const struct hr_init_plan *plan)
 {
-    const char *first = plan->nodes[0].name;
-    (void)printf(
-        "\nThe new limits.yaml and tokens are copies of those in %s/nodes/%s, and node.yaml has the defaults.\n"
-        "If you have changed these files on the running nodes, make the same changes here first, and add\n"
-        "any lists, databases and keys that they name. A node without your api.attributes admits all\n"
-        "requests that limits by those attributes would deny.\n",
-        plan->folder, first);
+    for (uint32_t i = plan->old_node_count; i < plan->node_count; i++) {
+        print_model(plan, &plan->nodes[i]);
+    }
+    (void)puts("Changes that were made only on the machines are missing. Make them here first.");
     if (plan->region_count > plan->old_region_count) {
-        (void)printf("\nPut this line into every other node file, on the machines and in %s/nodes, and restart those\n"
-                     "nodes one at a time. Do so before you start the new ones:\n  ",
-                     plan->folder);
-        hr_init_plan_print_regions(plan, stdout);
+        (void)printf("\nPut this line into %s/shared/node.yaml. By hand, put it into every other node file, on the\n"
+                     "machines and in %s/nodes, and restart those nodes in turn before you start the new ones:\n  ",
+                     plan->folder, plan->folder);
+        hr_init_print_regions(plan, stdout);
     }
 }
 
@@ -132,13 +161,29 @@ static void print_instructions(const struct hr_init_plan *plan)
     if (plan->old_node_count > 0) {
         print_before_start(plan);
     }
-    print_copies(plan);
     print_ports(plan);
-    (void)puts("\nOn each of these machines, with Headroom installed, run as root:\n"
-               "  chown -R headroom: /etc/headroom\n"
-               "  systemctl enable --now --no-block headroomd\n"
-               "  headroom status");
+    print_playbook(plan);
+    print_by_hand(plan);
     print_after_start(plan);
+}
+
+static int write_cluster(struct hr_init_plan *plan, struct hr_operands hosts, const char *name)
+{
+    if (plan->data == NULL) {
+        plan->data = SERVICE_DATA;
+    }
+    int status = hr_init_plan_add(plan, hosts, name);
+    if (status == HR_EXIT_DONE) {
+        status = hr_init_files_write(plan);
+    }
+    if (status == HR_EXIT_DONE && hosts.count > 0) {
+        print_instructions(plan);
+    } else if (status == HR_EXIT_DONE) {
+        (void)printf("Added no node. %s has an inventory; --check --diff shows what the playbook would change.\n",
+                     plan->folder);
+        print_playbook(plan);
+    }
+    return status;
 }
 
 int hr_cmd_init(int argc, char **argv)
@@ -149,7 +194,9 @@ int hr_cmd_init(int argc, char **argv)
     const struct hr_option options[] = {
         {"name", "NAME", "the name of a new cluster (default headroom)", .parse = parse_name, .to = &cluster,
          .must = NAME_MUST},
-        {"add", NULL, "add nodes, or a region, to the cluster in FOLDER; they get its --data, --layout and --tls-name",
+        {"add", NULL,
+         "add nodes, or a region, to the cluster in FOLDER; they get the settings and files of their region's first "
+         "node. Without hosts, only add the inventory and FOLDER/shared to the folder of an earlier release",
          .flag = &is_adding},
         {"as", "NAME",
          "the name of the one node to add (default: REGION-NUMBER). To replace a machine or a certificate, first "
@@ -166,7 +213,8 @@ int hr_cmd_init(int argc, char **argv)
         {0},
     };
     const struct hr_operands operands = hr_options_parse(argc, argv, &help, options, NULL);
-    if (operands.count < 2 || operands.at[0][0] == '\0' || strchr(operands.at[0], '=') != NULL) {
+    const uint32_t operands_min = is_adding && name == NULL ? 1 : 2;
+    if (operands.count < operands_min || operands.at[0][0] == '\0' || strchr(operands.at[0], '=') != NULL) {
         return hr_cmd_usage("expected a folder and hosts, such as: init prod eu=10.0.1.1,10.0.1.2,10.0.1.3");
     }
     if (is_adding ? cluster != NULL : name != NULL) {
@@ -181,17 +229,9 @@ int hr_cmd_init(int argc, char **argv)
         (void)snprintf(plan.cluster, sizeof(plan.cluster), "%s", cluster);
     }
     int status = is_adding ? hr_init_plan_load(&plan) : HR_EXIT_DONE;
-    if (plan.data == NULL) {
-        plan.data = SERVICE_DATA;
-    }
     if (status == HR_EXIT_DONE) {
-        status = hr_init_plan_add(&plan, (struct hr_operands){operands.at + 1, operands.count - 1}, name);
+        status = write_cluster(&plan, (struct hr_operands){operands.at + 1, operands.count - 1}, name);
     }
-    if (status == HR_EXIT_DONE) {
-        status = hr_init_files_write(&plan);
-    }
-    if (status == HR_EXIT_DONE) {
-        print_instructions(&plan);
-    }
+    hr_init_plan_deinit(&plan);
     return status;
 }

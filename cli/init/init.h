@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "cli/init/init_plan.h"
+#include "cli/init/init_writer.h"
 #include "node/text/file_bytes.h"
 
 /* --- certificate_openssl.c ---
@@ -33,7 +34,24 @@ HR_MUST bool hr_certificate_new_node(const struct hr_certificate *ca, const char
 /* --- init_files.c ---
  * Init files: writes the folders of a plan's new nodes and regions, and for a new cluster its CA, secret and tokens. */
 
-/* Returns an exit status. It replaces no file, and after an error it removes all that it made. */
+/* Returns an exit status. It replaces no file, and after an error it leaves the folder as it was. */
 HR_MUST int hr_init_files_write(const struct hr_init_plan *plan);
+
+/* --- init_node_file.c ---
+ * The text of a new node's file. The caller asks `out` whether all was written. */
+
+void hr_init_print_node_file(const struct hr_init_plan *plan, const struct hr_init_node *node, FILE *out);
+
+/* Only its `regions` line. */
+void hr_init_print_regions(const struct hr_init_plan *plan, FILE *out);
+
+/* --- init_playbook.c ---
+ * What the playbook in deploy/ansible reads besides the nodes' folders. */
+
+#define HR_INIT_INVENTORY "inventory.ini"
+
+/* Appends the new nodes to the inventory. If there is none, writes one with all nodes, and the folder `shared` with the
+ * first node's limits and tokens. Call it last. */
+void hr_init_playbook_write(const struct hr_init_plan *plan, struct hr_init_writer *w);
 
 #endif

@@ -3,13 +3,16 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <dirent.h>
+#include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/minmax.h"
+#include "cli/init/init_settings.h"
 #include "limiter/policy/limit.h"
-#include "node/text/value_text.h"
+#include "node/config/doc/env_doc.h"
+#include "node/text/file_bytes.h"
 
 #define FIRST_PORT_DEFAULT "7400"
 
@@ -90,13 +93,62 @@ static void take_options(struct hr_init_plan *plan, const struct hr_node_config 
     }
 }
 
-static int load_node(struct hr_init_plan *plan, const char *folder_name)
+/* The playbook gives all nodes the `regions` of the shared node file. False: those do not fit this node. */
+static bool take_shared_regions(const struct hr_doc *shared, struct hr_node_config *config, struct hr_problem *problem)
+{
+    static struct hr_node_config merged;
+    struct hr_file_bytes text = {NULL, 0};
+    const hr_doc_node regions = shared == NULL ? 0 : hr_doc_find(shared, hr_doc_root(shared), HR_SPAN("regions"));
+    if (regions == 0) {
+        return true;
+    }
+    FILE *out = open_memstream(&text.at, &text.bytes);
+    if (out != NULL) {
+        (void)fprintf(out, "node: {name: n, region: \"%s\", data: d}\nregions: ", config->region);
+        hr_init_settings_print_value(shared, regions, out);
+    }
+    bool is_read = out != NULL && fclose(out) == 0
+                       ? hr_node_config_parse((struct hr_span){text.at, text.bytes}, "", &merged, problem)
+                       : hr_problem_set(problem, "", "not enough memory to read the file");
+    free(text.at);
+    if (!is_read) {
+        hr_doc_where(shared, regions, problem);
+        return false;
+    }
+    config->region_count = merged.region_count;
+    memcpy(config->regions, merged.regions, sizeof(config->regions));
+    return true;
+}
+
+/* The file may be absent or have only comments; then *ret_shared is NULL. */
+static bool load_shared(const struct hr_init_plan *plan, struct hr_doc **ret_shared, struct hr_problem *problem)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/shared/node.yaml", plan->folder);
+    *ret_shared = NULL;
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return errno == ENOENT || hr_problem_errno(problem, path, "cannot open the file");
+    }
+    bool has_keys = false, is_comment = false;
+    for (int c; !has_keys && (c = fgetc(file)) != EOF;) {
+        is_comment = c == '#' || (is_comment && c != '\n');
+        has_keys = c == ':' && !is_comment;
+    }
+    (void)fclose(file);
+    if (has_keys) {
+        *ret_shared = hr_env_doc_load_unexpanded(path, problem);
+    }
+    return !has_keys || *ret_shared != NULL;
+}
+
+static int load_node(struct hr_init_plan *plan, const struct hr_doc *shared, const char *folder_name)
 {
     static struct hr_node_config config;
     struct hr_problem problem;
     char path[PATH_MAX];
     (void)snprintf(path, sizeof(path), "%s/nodes/%s/node.yaml", plan->folder, folder_name);
-    if (!hr_node_config_load(path, &config, &problem)) {
+    if (!hr_node_config_load(path, &config, &problem) || !take_shared_regions(shared, &config, &problem)) {
         return hr_cmd_fail(&problem);
     }
     if (plan->node_count == 0) {
@@ -116,8 +168,11 @@ static int load_node(struct hr_init_plan *plan, const char *folder_name)
                                   .rpc = config.advertise.rpc,
                                   .gossip = config.advertise.gossip};
     memcpy(node->name, config.name, sizeof(node->name));
+    node->listen = config.listen;
+    node->has_host = config.host[0] != '\0';
+    node->settings = hr_env_doc_load_unexpanded(path, &problem);
     plan->old_node_count = ++plan->node_count;
-    return HR_EXIT_DONE;
+    return node->settings != NULL ? HR_EXIT_DONE : hr_cmd_fail(&problem);
 }
 
 /* A file, such as an archive of a node's folder, is no node. */
@@ -135,14 +190,37 @@ int hr_init_plan_load(struct hr_init_plan *plan)
     if (count < 0) {
         return hr_cmd_fail_errno("--add needs the folder that init wrote", path);
     }
+    struct hr_doc *shared = NULL;
+    struct hr_problem problem;
+    if (!load_shared(plan, &shared, &problem)) {
+        status = hr_cmd_fail(&problem);
+    }
     for (int i = 0; i < count; i++) {
         if (status == HR_EXIT_DONE && i < HR_INIT_NODES_MAX) {
-            status = load_node(plan, entries[i]->d_name);
+            status = load_node(plan, shared, entries[i]->d_name);
         }
         free(entries[i]);
     }
     free(entries);
+    hr_doc_free(shared);
     return count > 0 ? status : hr_cmd_usage("--add needs a node's folder in %s to copy the secret from", path);
+}
+
+void hr_init_plan_deinit(struct hr_init_plan *plan)
+{
+    for (uint32_t i = 0; i < plan->old_node_count; i++) {
+        hr_doc_free(plan->nodes[i].settings);
+    }
+}
+
+const struct hr_init_node *hr_init_plan_model(const struct hr_init_plan *plan, const struct hr_init_node *node)
+{
+    for (uint32_t i = 0; i < plan->old_node_count; i++) {
+        if (plan->nodes[i].region == node->region) {
+            return &plan->nodes[i];
+        }
+    }
+    return plan->old_node_count > 0 ? &plan->nodes[0] : NULL;
 }
 
 /* New nodes */
@@ -181,7 +259,7 @@ static unsigned next_number(const struct hr_init_plan *plan, const char *region)
     return (unsigned)highest + 1;
 }
 
-static const char *without_localhost(const char *host)
+const char *hr_init_host_without_localhost(const char *host)
 {
     return strcmp(host, "localhost") == 0 ? "127.0.0.1" : host;
 }
@@ -194,7 +272,8 @@ static int check_against(const struct hr_init_plan *plan, const struct hr_init_n
         return hr_cmd_usage("there is a node %s already; to replace it, move its folder out of %s/nodes first",
                             node->name, plan->folder);
     }
-    bool is_same_host = strcasecmp(without_localhost(host), without_localhost(other->rpc.host)) == 0;
+    bool is_same_host =
+        strcasecmp(hr_init_host_without_localhost(host), hr_init_host_without_localhost(other->rpc.host)) == 0;
     if (!is_same_host && other >= plan->nodes + plan->old_node_count && plan->listen.host[0] != '\0' &&
         !hr_address_is_wildcard(&plan->listen)) {
         return hr_cmd_usage("%s and %s cannot both listen on %s", other->rpc.host, host, plan->listen.host);
@@ -279,97 +358,4 @@ int hr_init_plan_add(struct hr_init_plan *plan, struct hr_operands operands, con
         status = add_operand(plan, operands.at[i], name, &region);
     }
     return status;
-}
-
-/* Node files */
-
-static void print_address(FILE *out, const char *before, struct hr_address address, const char *after)
-{
-    char text[HR_ADDRESS_TEXT_BYTES];
-    (void)hr_address_text(&address, text);
-    (void)fprintf(out, "%s%s\"%s\n", before, text, after);
-}
-
-/* A node listens on all addresses, because its host may be a name or a NAT address that it cannot bind. */
-static struct hr_address listen_address(const struct hr_init_plan *plan, const struct hr_init_node *node,
-                                        enum hr_init_port port)
-{
-    struct hr_address address = plan->listen;
-    const char *host = node->rpc.host;
-    if (address.host[0] == '\0') {
-        if (hr_address_is_loopback(&node->rpc)) {
-            host = without_localhost(host);
-        } else {
-            host = strchr(host, ':') != NULL ? "::" : "0.0.0.0";
-        }
-        (void)snprintf(address.host, sizeof(address.host), "%s", host);
-    }
-    address.port = (uint16_t)(node->rpc.port + port);
-    return address;
-}
-
-static void print_listeners(const struct hr_init_plan *plan, const struct hr_init_node *node, FILE *out)
-{
-    static const char *const lines[][2] = {
-        [HR_INIT_RPC] = {"  rpc: \"", "  # client libraries, commands, and the region's nodes"},
-        [HR_INIT_GOSSIP] = {"  gossip: \"tcp://", "  # the nodes of all regions"},
-        [HR_INIT_HTTP] = {"  http: \"", "  # probes, metrics and the dashboard"},
-        [HR_INIT_API] = {"  api: \"", "  # the HTTP API and forward auth"},
-        [HR_INIT_GRPC] = {"  # grpc: \"", "  # Envoy; turn on tls.grpc with it"},
-        [HR_INIT_REDIS] = {"  # redis: \"", "  # Redis clients; turn on tls.redis with it"},
-    };
-    (void)fputs("\nlisten:\n", out);
-    for (enum hr_init_port port = HR_INIT_RPC; port <= HR_INIT_REDIS; port++) {
-        print_address(out, lines[port][0], listen_address(plan, node, port), lines[port][1]);
-    }
-    print_address(out, "\nadvertise:\n  rpc: \"", node->rpc, "");
-    print_address(out, "  gossip: \"tcp://", node->gossip, "");
-    (void)fputs("\nauth: {tokens_file: tokens}\ntls:\n", out);
-    for (enum hr_door door = 0; door < HR_DOOR_COUNT; door++) {
-        (void)fprintf(out, "  %s%s: {certificate: node.pem, key: node.key}\n", door > HR_DOOR_API ? "# " : "",
-                      hr_door_name(door));
-    }
-}
-
-/* A majority, so that a region cannot be founded twice. Nodes that are added to a region never found it alone. */
-static uint32_t founder_count(const struct hr_init_plan *plan, const struct hr_region_config *region)
-{
-    uint32_t all = hr_init_plan_count(plan, region, plan->node_count);
-    uint32_t old = hr_init_plan_count(plan, region, plan->old_node_count);
-    return hr_max(all / 2, old > 0 ? all - old : 0U) + 1;
-}
-
-void hr_init_plan_print_regions(const struct hr_init_plan *plan, FILE *out)
-{
-    for (uint32_t i = 0; i < plan->region_count; i++) {
-        (void)fprintf(out, "%s%s: {weight: %u}", i == 0 ? "regions: {" : ", ", plan->regions[i].name,
-                      plan->regions[i].weight);
-    }
-    (void)fputs("}\n", out);
-}
-
-void hr_init_plan_print_node(const struct hr_init_plan *plan, const struct hr_init_node *node, FILE *out)
-{
-    const struct hr_region_config *region = &plan->regions[node->region];
-    (void)fprintf(out,
-                  "# The node file of %s; docs/reference/node-file.md has all keys. Paths start at this folder.\n"
-                  "node:\n  name: %s\n  region: %s\n  data: ",
-                  node->name, node->name, region->name);
-    hr_text_print_json(out, hr_span_of(plan->data));
-    (void)fputs("\n\nlimits: limits.yaml\n", out);
-    print_listeners(plan, node, out);
-    (void)fprintf(out,
-                  "\ncluster:\n  name: %s\n  secret_file: secret\n"
-                  "  tls: {ca: ca.pem, certificate: node.pem, key: node.key}\n"
-                  "  bootstrap_expect: %u  # so many nodes must meet to found the region\n",
-                  plan->cluster, founder_count(plan, region));
-    if (node->layout != HR_LAYOUT_SPREAD) {
-        (void)fprintf(out, "  layout: %s  # the same on all nodes of the region\n", hr_layout_name(node->layout));
-    }
-    (void)fputs("  join:\n", out);
-    for (uint32_t i = 0; i < plan->node_count; i++) {
-        print_address(out, "    - \"tcp://", plan->nodes[i].gossip, "");
-    }
-    (void)fputs("\n# Weights divide global limits among the regions. This line is the same on all nodes.\n", out);
-    hr_init_plan_print_regions(plan, out);
 }

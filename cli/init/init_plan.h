@@ -1,11 +1,9 @@
-/* Init plan: the regions and nodes of a cluster that `headroom init` writes, and the text of their node files.
+/* Init plan: the regions and nodes of a cluster that `headroom init` writes.
  *
- * Thread: any. Memory: one struct of plain data, the caller's; keep it off small stacks. Functions that return an exit
- * status have printed the error. */
+ * Thread: any. Memory: one struct, the caller's; keep it off small stacks. The settings of loaded nodes are on the
+ * heap until hr_init_plan_deinit. Functions that return an exit status have printed the error. */
 #ifndef HR_CLI_INIT_INIT_PLAN_H
 #define HR_CLI_INIT_INIT_PLAN_H
-
-#include <stdio.h>
 
 #include "node/config/node/config_yaml.h"
 #include "node/text/options.h"
@@ -21,6 +19,11 @@ struct hr_init_node {
     uint32_t region;
     enum hr_layout layout;
     struct hr_address rpc, gossip; /* as others reach them */
+
+    /* Of a node that the folder has already. */
+    struct hr_doc *settings; /* its node file */
+    struct hr_endpoints listen;
+    bool has_host; /* node.host is set */
 };
 
 /* The regions and nodes that the folder has already come first. */
@@ -40,8 +43,12 @@ struct hr_init_plan {
 /* Reads HOST or HOST:PORT; an IPv6 address needs brackets only before a port. */
 HR_MUST bool hr_init_host_parse(struct hr_span text, struct hr_address *ret_address);
 
+/* The address for "localhost"; any other host as it is. */
+const char *hr_init_host_without_localhost(const char *host);
+
 /* Takes the cluster's name, regions, nodes and unset options from the node files in plan->folder. */
 HR_MUST int hr_init_plan_load(struct hr_init_plan *plan);
+void hr_init_plan_deinit(struct hr_init_plan *plan);
 
 /* Adds the nodes of REGION=HOST,... operands. `name` is the name of the only one, or NULL to number them. */
 HR_MUST int hr_init_plan_add(struct hr_init_plan *plan, struct hr_operands operands, const char *name);
@@ -50,8 +57,8 @@ HR_MUST int hr_init_plan_add(struct hr_init_plan *plan, struct hr_operands opera
 uint32_t hr_init_plan_count(const struct hr_init_plan *plan, const struct hr_region_config *region,
                             uint32_t node_count);
 
-/* The `regions` line of the node files, and a whole node file. The caller asks `out` whether all was written. */
-void hr_init_plan_print_regions(const struct hr_init_plan *plan, FILE *out);
-void hr_init_plan_print_node(const struct hr_init_plan *plan, const struct hr_init_node *node, FILE *out);
+/* The node whose settings and files a new one gets: the first of its region, or else of the cluster. NULL: the cluster
+ * is new. */
+const struct hr_init_node *hr_init_plan_model(const struct hr_init_plan *plan, const struct hr_init_node *node);
 
 #endif

@@ -181,6 +181,14 @@ static bool expand_scalar(struct hr_doc_raw *scalar, struct hr_problem *problem)
     return is_expanded;
 }
 
+/* An hr_doc_rewrite. */
+static bool keep_scalar(struct hr_doc_raw *scalar, struct hr_problem *problem)
+{
+    (void)problem;
+    scalar->bytes = restore_braces(scalar->text, scalar->bytes);
+    return true;
+}
+
 /* --- the whole --- */
 
 static struct hr_doc *parse(struct hr_span text, const char *path, hr_doc_rewrite *rewrite, struct hr_problem *problem)
@@ -223,5 +231,5 @@ struct hr_doc *hr_env_doc_load(const char *path, struct hr_problem *ret_problem)
 
 struct hr_doc *hr_env_doc_load_unexpanded(const char *path, struct hr_problem *ret_problem)
 {
-    return load(path, NULL, ret_problem);
+    return load(path, keep_scalar, ret_problem);
 }

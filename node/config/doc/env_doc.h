@@ -20,7 +20,7 @@
 struct hr_doc *hr_env_doc_load(const char *path, struct hr_problem *ret_problem);
 struct hr_doc *hr_env_doc_parse(struct hr_span text, const char *path, struct hr_problem *ret_problem);
 
-/* For telling what kind of file it is: references are accepted but not replaced, and their text is unspecified. */
+/* References stay in the scalars as they are written. */
 struct hr_doc *hr_env_doc_load_unexpanded(const char *path, struct hr_problem *ret_problem);
 
 #endif

@@ -62,13 +62,15 @@ class Case(cli.Case):
         return json.loads(self.at(name, "status", "--json") or "{}")
 
     def post(self, number, method, token, body):
+        return self.request(number, method, {"Authorization": f"Bearer {token}"}, json.dumps(body).encode())
+
+    def request(self, number, method, headers, body=None):
         """Returns the HTTP status."""
         context = ssl.create_default_context(cafile=self.path("prod/clients/eu/check/ca.pem"))
         context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}),
                                              urllib.request.HTTPSHandler(context=context))
-        request = urllib.request.Request(f"https://{self.network}.{number}:{PORT + 3}/v1/{method}",
-                                         json.dumps(body).encode(), {"Authorization": f"Bearer {token}"})
+        request = urllib.request.Request(f"https://{self.network}.{number}:{PORT + 3}/v1/{method}", body, headers)
         try:
             with opener.open(request, timeout=30) as response:
                 return response.status

@@ -11,6 +11,7 @@ import unittest.mock
 
 import cli
 import made_cluster
+import yaml
 
 SEE = " (see headroom init --help)"
 
@@ -39,6 +40,7 @@ class Files(made_cluster.Case):
         text = self.prints("init", "prod", "eu=10.0.1.1,10.0.1.2", "--name", "shop")
         for part in ["Wrote 2 nodes of the cluster shop to prod.\nnote: eu has fewer than three nodes",
                      "  prod/nodes/eu-2  to  10.0.1.2\n", "  7400  to  app", "  7403  to  app", "  systemctl enable",
+                     "  ansible-playbook -i prod/inventory.ini /usr/share/headroom/ansible/playbook.yaml\n",
                      "  headroom check --profile prod/clients/eu/check api_key=demo\n"]:
             self.assertIn(part, text)
 
@@ -133,7 +135,72 @@ class Files(made_cluster.Case):
         before = self.tree()
         self.prints("init", "prod", "--add", "eu=b,c")
         self.assertIn("bootstrap_expect: 3 ", self.read("prod/nodes/eu-3/node.yaml"))
+        before["prod/inventory.ini"] += "\n[eu]\neu-2 ansible_host=b\neu-3 ansible_host=c\n"
         self.assertLessEqual(before.items(), self.tree().items())
+
+    def test_the_playbook_gets_an_inventory_and_one_copy_of_what_nodes_share(self):
+        self.prints("init", "prod", "eu=a,fd00::2", "us=c:8000")
+        made = self.tree()
+        self.assertEqual(made["prod/inventory.ini"].partition("\n\n")[2],
+                         "[eu]\neu-1 ansible_host=a\neu-2 ansible_host=fd00::2\n\n[us]\nus-1 ansible_host=c\n")
+        for name in "limits.yaml", "tokens":
+            self.assertEqual(made[f"prod/shared/{name}"], made[f"prod/nodes/us-1/{name}"])
+        self.assertIsNone(yaml.safe_load(made["prod/shared/node.yaml"]))
+
+        os.remove(self.path("prod/inventory.ini"))  # as an earlier release has written it
+        for name in "shared", ".originals":
+            shutil.rmtree(self.path("prod", name))
+        for _ in range(2):
+            self.assertIn("Added no node", self.prints("init", "prod", "--add"))
+            self.assertEqual(self.tree(), made)
+
+    def test_an_added_node_gets_the_settings_and_files_of_its_region(self):
+        self.prints("init", "prod", "eu=a", "us=b,c")
+        settings = yaml.safe_load(self.read("prod/nodes/us-1/node.yaml"))
+        settings["node"] |= {"workers": "${WORKERS:-2}", "host": "rack-1", "data": "/var/lib/headroom/us"}
+        settings["listen"] |= {"http": "127.0.0.1:9100", "redis": "0.0.0.0:7405"}
+        settings["cluster"] |= {"auth_key_files": ["keys/one"], "call_deadline": "50ms"}
+        del settings["tls"]["http"]
+        settings |= {"api": {"attributes": {"user": "X-User-Id", "ip": None}, "trusted_proxies": ["10.0.0.0/8", "::1"]},
+                     "memory": {"counters": "2M"}, "audit": False, "safe_attributes": []}
+        self.write("prod/nodes/us-1/node.yaml", yaml.safe_dump(settings))
+        os.makedirs(self.path("prod/nodes/us-1/keys"))
+        os.makedirs(self.path("prod/nodes/us-1/data/store"))
+        shutil.copy(self.path("prod/nodes/us-1/secret"), self.path("prod/nodes/us-1/keys/one"))
+        for name in "banned.txt", "node.key.old", "data/store/data.mdb":
+            self.write(f"prod/nodes/us-1/{name}", "mallory")
+        self.write("prod/nodes/us-1/limits.yaml", "lists: {banned: {file: banned.txt}}\nlimits: []")
+
+        text = self.prints("init", "prod", "--add", "us=d:8400")
+        added = yaml.safe_load(self.read("prod/nodes/us-3/node.yaml"))
+        del settings["node"]["host"]
+        settings["node"]["name"] = "us-3"
+        settings["listen"] = {"rpc": "0.0.0.0:8400", "gossip": "tcp://0.0.0.0:8401", "http": "127.0.0.1:10100",
+                              "api": "0.0.0.0:8403", "redis": "0.0.0.0:8405"}
+        settings["advertise"] = {"rpc": "d:8400", "gossip": "tcp://d:8401"}
+        settings["cluster"]["join"].append("tcp://d:8401")
+        self.assertEqual(added, settings)
+        self.assertEqual(sorted(os.listdir(self.path("prod/nodes/us-3"))),
+                         "banned.txt ca.pem client keys limits.yaml node.key node.pem node.yaml secret tokens".split())
+        self.assertEqual(os.stat(self.path("prod/nodes/us-3/keys/one")).st_mode & 0o777, 0o600)
+        self.assertIn("list banned: 0 addresses, 1 text", self.prints("config", "check", "prod/nodes/us-3"))
+        self.assertIn("us-3 has the settings and files of prod/nodes/us-1.\n"
+                      "note: us-1 has node.host; set that for us-3 too\n"
+                      'note: us-1 and us-2 differ in "api"; check which is right for us-3\n', text)
+
+        text = self.prints("init", "prod", "--add", "us=e")
+        self.assertNotIn("us-1 and us-3 differ", text)
+
+    def test_adding_takes_the_regions_of_the_shared_node_file(self):
+        self.prints("init", "prod", "eu=a")
+        self.write("prod/shared/node.yaml", "regions: {eu: {weight: 3}}")
+        line = "regions: {eu: {weight: 3}, us: {weight: 0}}\n"
+        self.assertIn(line, self.prints("init", "prod", "--add", "us=b"))
+        self.fails(2, 'regions must have this node\'s own region, "us" (prod/shared/node.yaml:1:10)',
+                   "init", "prod", "--add", "us=c")
+        self.write("prod/shared/node.yaml", line.replace("}}", "}, ap: {weight: 0}}"))
+        self.prints("init", "prod", "--add", "us=c", "ap=d")
+        self.assertEqual(self.read("prod/clients/ap/check/nodes"), "d:7400\n")
 
     def test_added_nodes_get_the_options_of_the_first(self):
         self.prints("init", "prod", "eu=a,b", "--tls-name", "lb.example", "--data", "/srv/hr", "--listen", "::")
@@ -217,6 +284,19 @@ class Cluster(made_cluster.Case):
         self.until_ready("eu-1", "us-1")
         self.until(lambda: self.alive("us-1"), lambda alive: alive == ["eu-1", "us-1"])
         self.prints("check", "--profile", "prod/clients/us/check", "api_key=k")
+
+    def test_an_added_node_admits_no_spent_request(self):
+        self.prints("init", "prod", f"eu={self.hosts(1)}", "--data", "data")
+        self.replace("prod/nodes/eu-1/node.yaml", "\ncluster:", "\napi: {attributes: {user: X-User-Id}}\ncluster:")
+        self.write("prod/nodes/eu-1/limits.yaml", "limits: [{name: per-user, key: [user], rate: 1/365d}]")
+        self.prints("init", "prod", "--add", f"eu={self.hosts(2)}")
+        self.start("eu-1")
+        self.until_ready("eu-1")
+        self.prints("check", "--profile", "eu-1/client", "user=ann")
+        self.start("eu-2")
+        self.until_ready("eu-2")
+        headers = {"X-Headroom-Token": self.read("prod/clients/eu/check/token").strip(), "X-User-Id": "ann"}
+        self.assertEqual(self.request(2, "auth", headers), 429)
 
     def test_a_profile_and_the_environment(self):
         self.prints("init", "prod", f"eu={self.hosts(1)}", "--data", "data")
