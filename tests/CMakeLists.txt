@@ -13,6 +13,12 @@ link_libraries(storage_memory)
 add_library(temp_dir STATIC lib/temp_dir.c)
 target_link_libraries(temp_dir PUBLIC headroom_options headroom_cmocka)
 
+# A wall clock that tests step. Without headroom_options: a preload must not need a sanitizer.
+add_library(step_clock MODULE lib/step_clock.c)
+target_compile_definitions(step_clock PRIVATE _GNU_SOURCE)
+target_include_directories(step_clock PRIVATE "${PROJECT_SOURCE_DIR}")
+set_target_properties(step_clock PROPERTIES LINK_LIBRARIES "")
+
 # What several tests of the limiter share.
 add_library(limiter_fixture STATIC lib/history.c lib/limiter_fixture.c)
 target_link_libraries(limiter_fixture PUBLIC hr_limiter headroom_cmocka)

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "gossip/transport/frame.h"
 #include "gossip/transport/inbound.h"
+#include "gossip/transport/steady_clock.h"
 
 #define SLOTS (HR_INBOUND_MAX + 64) /* an evicted connection keeps its slot until its callback has run */
 #define RETRY_MS 50
@@ -23,7 +24,7 @@ struct connection {
     struct hr_acceptor *acceptor;
     nng_stream *stream; /* NULL: the slot is free */
     nng_aio *aio;       /* stays with the slot: an aio cannot be freed in its own callback */
-    nng_time accepted_at, acknowledged_at;
+    uint64_t accepted_at, acknowledged_at;
     bool is_evicted;
     size_t reply_sent;
     struct hr_frame_reader reader;
@@ -36,7 +37,7 @@ struct hr_acceptor {
     const struct hr_tls_server *tls;
     bool requires_tls;
     nng_stream_listener *listener;
-    nng_aio *accept, *retry;
+    nng_aio *accept;
     int port;
     char reply[REPLY_BYTES];
     atomic_uint_least64_t received, turned_away, tls_faults[HR_TLS_FAULT_OUTBOUND];
@@ -70,7 +71,7 @@ static nng_iov next_plaintext(struct connection *connection)
 
 static void acknowledge(struct connection *connection)
 {
-    nng_time now = nng_clock();
+    uint64_t now = hr_steady_ms();
     if (now - connection->acknowledged_at >= HR_FRAME_ACK_MS) {
         connection->acknowledged_at = now;
         connection->reply_sent = HR_FRAME_HEAD_BYTES; /* the reply's second half is sent again */
@@ -212,7 +213,7 @@ static void evict(struct connection *connection)
 
 static void evict_ungreeted(struct hr_acceptor *acceptor)
 {
-    nng_time now = nng_clock();
+    uint64_t now = hr_steady_ms();
     for (uint32_t i = 0; i < acceptor->inbound.count; i++) {
         struct connection *connection = &acceptor->slots[acceptor->inbound.all[i].id - 1];
         if (!connection->reader.is_greeted && now - connection->accepted_at > GREETING_MS_MAX) {
@@ -239,7 +240,7 @@ static void admit(struct hr_acceptor *acceptor, nng_stream *stream)
         return;
     }
     *slot = (struct connection){.acceptor = acceptor, .stream = stream, .aio = slot->aio};
-    slot->accepted_at = slot->acknowledged_at = nng_clock();
+    slot->accepted_at = slot->acknowledged_at = hr_steady_ms();
     uint32_t evicted = hr_inbound_enter(&acceptor->inbound, id_of(slot));
     if (evicted != 0) {
         evict(&acceptor->slots[evicted - 1]);
@@ -247,9 +248,8 @@ static void admit(struct hr_acceptor *acceptor, nng_stream *stream)
     start_transfer(slot);
 }
 
-static void accept_next(void *user)
+static void accept_next(struct hr_acceptor *acceptor)
 {
-    struct hr_acceptor *acceptor = user;
     (void)pthread_mutex_lock(&acceptor->lock);
     if (!acceptor->is_stopped) {
         evict_ungreeted(acceptor);
@@ -258,6 +258,8 @@ static void accept_next(void *user)
     (void)pthread_mutex_unlock(&acceptor->lock);
 }
 
+/* Accepting fails when descriptors run out, for example. The pause then holds one of nng's threads, of which there are
+ * two or more, because a step of the wall clock could lengthen a timer of nng's (steady_clock.h). */
 static void on_accept(void *user)
 {
     struct hr_acceptor *acceptor = user;
@@ -265,13 +267,13 @@ static void on_accept(void *user)
     (void)pthread_mutex_lock(&acceptor->lock);
     if (is_accepted) {
         admit(acceptor, nng_aio_get_output(acceptor->accept, 0));
-    } else if (!acceptor->is_stopped) {
-        nng_sleep_aio(RETRY_MS, acceptor->retry); /* out of descriptors, for example */
     }
+    bool must_pause = !is_accepted && !acceptor->is_stopped;
     (void)pthread_mutex_unlock(&acceptor->lock);
-    if (is_accepted) {
-        accept_next(acceptor);
+    if (must_pause) {
+        nng_msleep(RETRY_MS);
     }
+    accept_next(acceptor);
 }
 
 static int listen_at(struct hr_acceptor *acceptor, const char *address)
@@ -290,10 +292,7 @@ static int listen_at(struct hr_acceptor *acceptor, const char *address)
     if (rc == 0) {
         rc = nng_stream_listener_get_int(listener, NNG_OPT_TCP_BOUND_PORT, &acceptor->port);
     }
-    if (rc == 0) {
-        rc = nng_aio_alloc(&acceptor->accept, on_accept, acceptor);
-    }
-    return rc != 0 ? rc : nng_aio_alloc(&acceptor->retry, accept_next, acceptor);
+    return rc != 0 ? rc : nng_aio_alloc(&acceptor->accept, on_accept, acceptor);
 }
 
 int hr_acceptor_open(const struct hr_gossip_config *config, const struct hr_tls_server *tls,
@@ -353,7 +352,6 @@ static void free_aio(nng_aio *aio)
 void hr_acceptor_close(struct hr_acceptor *acceptor)
 {
     hr_acceptor_stop(acceptor);
-    free_aio(acceptor->retry);
     free_aio(acceptor->accept);
     if (acceptor->listener != NULL) {
         nng_stream_listener_close(acceptor->listener);

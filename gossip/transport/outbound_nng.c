@@ -1,7 +1,6 @@
 #include "gossip/transport/outbound_nng.h"
 
 #include <arpa/inet.h>
-#include <nng/supplemental/util/platform.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +10,10 @@
 #include "gossip/transport/frame.h"
 #include "gossip/transport/gossip_nng.h"
 #include "gossip/transport/resolver.h"
+#include "gossip/transport/steady_clock.h"
+
+/* A timer of nng's that is this late has been lengthened by a step of the wall clock. */
+#define OVERDUE_MS 250
 
 enum state { IDLE, DIALING, OPEN, BROKEN, PAUSED };
 
@@ -18,7 +21,7 @@ enum state { IDLE, DIALING, OPEN, BROKEN, PAUSED };
 struct packet {
     uint8_t *at;
     size_t bytes;
-    nng_time put_at;
+    uint64_t put_at;
 };
 
 struct hr_outbound {
@@ -37,10 +40,11 @@ struct hr_outbound {
     uint8_t greeting[HR_FRAME_HEAD_BYTES];
     size_t done; /* bytes sent of the current greeting or packet */
     nng_duration pause_ms;
-    nng_time opened_at;
-    nng_time unheard_since;        /* the first packet queued since the peer was heard; 0: none */
-    nng_time unacknowledged_since; /* the first packet that the peer has yet to acknowledge; 0: none */
-    nng_time received_at;
+    uint64_t due_at; /* DIALING, PAUSED: when nng should end the wait */
+    uint64_t opened_at;
+    uint64_t unheard_since;        /* the first packet queued since the peer was heard; 0: none */
+    uint64_t unacknowledged_since; /* the first packet that the peer has yet to acknowledge; 0: none */
+    uint64_t received_at;
     uint64_t received_bytes; /* on this connection */
     uint8_t unread[64];      /* received bytes are only counted */
     uint32_t first, count;
@@ -57,7 +61,7 @@ static void drop_first(struct hr_outbound *outbound)
     outbound->count--;
 }
 
-static bool queue(struct hr_outbound *outbound, struct hr_span packet, nng_time now)
+static bool queue(struct hr_outbound *outbound, struct hr_span packet, uint64_t now)
 {
     uint8_t *at = outbound->count < HR_GOSSIP_QUEUE_MAX ? malloc(HR_FRAME_HEAD_BYTES + packet.bytes) : NULL;
     if (at == NULL) {
@@ -74,7 +78,7 @@ static bool queue(struct hr_outbound *outbound, struct hr_span packet, nng_time 
 
 static void give_up_old(struct hr_outbound *outbound)
 {
-    nng_time now = nng_clock();
+    uint64_t now = hr_steady_ms();
     while (outbound->count > 0 && now - outbound->waiting[outbound->first].put_at > HR_OUTBOUND_WAIT_MS) {
         drop_first(outbound);
     }
@@ -171,6 +175,7 @@ static void start_pause(struct hr_outbound *outbound)
     outbound->pause_ms = pause < HR_OUTBOUND_PAUSE_MS_MAX ? pause : HR_OUTBOUND_PAUSE_MS_MAX;
     outbound->state = PAUSED;
     give_up_old(outbound);
+    outbound->due_at = hr_steady_ms() + (uint64_t)outbound->pause_ms;
     nng_sleep_aio(outbound->pause_ms, outbound->pause);
 }
 
@@ -181,6 +186,7 @@ static void start_dialling(struct hr_outbound *outbound)
         return;
     }
     outbound->state = DIALING;
+    outbound->due_at = hr_steady_ms() + HR_OUTBOUND_DIAL_MS;
     nng_aio_set_timeout(outbound->dial, HR_OUTBOUND_DIAL_MS);
     nng_stream_dialer_dial(outbound->dialer, outbound->dial);
 }
@@ -235,7 +241,7 @@ static void take_stream(struct hr_outbound *outbound)
     hr_assert(outbound->stream == NULL);
     outbound->stream = nng_aio_get_output(outbound->dial, 0);
     outbound->state = OPEN;
-    outbound->opened_at = outbound->unacknowledged_since = nng_clock(); /* every release answers the greeting */
+    outbound->opened_at = outbound->unacknowledged_since = hr_steady_ms(); /* every release answers the greeting */
     outbound->received_bytes = 0;
     outbound->has_greeted = false;
     outbound->done = 0;
@@ -285,7 +291,7 @@ static void note_sent(struct hr_outbound *outbound, size_t bytes)
     } else if (!is_trusted(outbound)) {
         fail(outbound);
     } else if (outbound->received_bytes == 0) {
-        outbound->unacknowledged_since = nng_clock(); /* the handshake's time does not count */
+        outbound->unacknowledged_since = hr_steady_ms(); /* the handshake's time does not count */
     }
     outbound->has_greeted = true;
     outbound->done = 0;
@@ -314,7 +320,7 @@ static void on_received(void *user)
         fail(outbound);
     } else if (outbound->state == OPEN) {
         outbound->received_bytes += nng_aio_count(outbound->receive);
-        outbound->received_at = nng_clock();
+        outbound->received_at = hr_steady_ms();
         outbound->unacknowledged_since = 0;
         start_receiving(outbound);
     }
@@ -324,12 +330,21 @@ static void on_received(void *user)
 
 /* --- interface --- */
 
+/* The wait's callback then runs as if it had ended on time. */
+static void end_overdue_wait(struct hr_outbound *outbound)
+{
+    bool is_waiting = outbound->state == DIALING || outbound->state == PAUSED;
+    if (is_waiting && hr_steady_ms() > outbound->due_at + OVERDUE_MS) {
+        nng_aio_cancel(outbound->state == DIALING ? outbound->dial : outbound->pause);
+    }
+}
+
 /* Call for each new packet. One that follows an acknowledgement closely gets none of its own, and a peer that has sent
  * nothing but its greeting is of an earlier release. */
-static void await_acknowledgement(struct hr_outbound *outbound, nng_time now)
+static void await_acknowledgement(struct hr_outbound *outbound, uint64_t now)
 {
     if (outbound->unacknowledged_since != 0) {
-        nng_time wait_ms = outbound->has_greeted ? HR_OUTBOUND_UNACKNOWLEDGED_MS : HR_OUTBOUND_HANDSHAKE_MS;
+        uint64_t wait_ms = outbound->has_greeted ? HR_OUTBOUND_UNACKNOWLEDGED_MS : HR_OUTBOUND_HANDSHAKE_MS;
         if (now - outbound->unacknowledged_since > wait_ms) {
             break_off(outbound);
         }
@@ -341,7 +356,8 @@ static void await_acknowledgement(struct hr_outbound *outbound, nng_time now)
 bool hr_outbound_put(struct hr_outbound *outbound, struct hr_span packet)
 {
     (void)pthread_mutex_lock(&outbound->lock);
-    nng_time now = nng_clock(); /* under the lock, so that it is not before a time that a callback has noted */
+    uint64_t now = hr_steady_ms(); /* under the lock, so that it is not before a time that a callback has noted */
+    end_overdue_wait(outbound);
     await_acknowledgement(outbound, now);
     if (outbound->unheard_since != 0 && now - outbound->unheard_since > HR_OUTBOUND_SILENT_MS) {
         break_off(outbound);
@@ -361,13 +377,14 @@ void hr_outbound_heard(struct hr_outbound *outbound)
     (void)pthread_mutex_lock(&outbound->lock);
     outbound->unheard_since = 0;
     outbound->was_heard |= outbound->state == OPEN;
+    end_overdue_wait(outbound);
     (void)pthread_mutex_unlock(&outbound->lock);
 }
 
 void hr_outbound_renew(struct hr_outbound *outbound)
 {
     (void)pthread_mutex_lock(&outbound->lock);
-    if (outbound->state == OPEN && nng_clock() - outbound->opened_at > HR_OUTBOUND_SILENT_MS) {
+    if (outbound->state == OPEN && hr_steady_ms() - outbound->opened_at > HR_OUTBOUND_SILENT_MS) {
         break_off(outbound);
         start_next(outbound);
     }

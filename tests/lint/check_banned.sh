@@ -14,7 +14,7 @@ cd "${1:?usage: check_banned.sh ROOT}"
 export LC_ALL=C.UTF-8
 
 # Each has a bounded, reentrant or exact replacement: snprintf, memcpy, strtok_r, strtoull, hr_rng, a `now` parameter.
-banned='strcpy|strcat|sprintf|vsprintf|strncpy|strtok|gets|atoi|rand|time|localtime|gmtime|alloca'
+banned='strcpy|strcat|sprintf|vsprintf|strncpy|strtok|gets|atoi|rand|time|localtime|gmtime|alloca|nng_clock'
 
 # Words that the glossary of docs/internals/architecture.md replaces. The second list has ordinary meanings too, so
 # it is banned only in the folders of the protocols. Released names keep these words, in strings and in `backquotes`.

@@ -180,6 +180,7 @@ class Node(Server):
         self.data = os.path.join(cluster.folder, name)
         self.file = self.data + ".yaml"
         self.log = self.data + ".log"
+        self.environment = {}  # further variables for its process
         self.process = None
         self.is_stopped = False
 
@@ -208,7 +209,7 @@ class Node(Server):
         with open(self.log, "ab") as log:
             # pylint: disable-next=consider-using-with
             self.process = subprocess.Popen([self.cluster.program, "--config", self.file], stdin=subprocess.DEVNULL,
-                                            stdout=subprocess.DEVNULL, stderr=log)
+                                            stdout=subprocess.DEVNULL, stderr=log, env=os.environ | self.environment)
         until(f"{self.name} listens", lambda: self.listens() and self.has_all_listeners(), START_S_MAX)
         return self
 
