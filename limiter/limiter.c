@@ -4,6 +4,7 @@
 #include "limiter/decide/resolve.h"
 #include "limiter/hot/outstanding.h"
 #include "limiter/limiter_state.h"
+#include "limiter/loose/discards.h"
 #include "limiter/memory/accounts.h"
 #include "limiter/memory/previous.h"
 #include "limiter/persist/dormant.h"
@@ -118,6 +119,7 @@ enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_se
         hr_resolver_forget(limiter->resolver);
         hr_signals_load(&limiter->live.signals, set->policy);
         hr_dormant_finish_load(limiter, has_leaving);
+        hr_usage_review_discards(limiter);
     }
     if (err == HR_OK && hr_limiter_has_outstanding(limiter)) {
         hr_outstanding_reload(limiter);

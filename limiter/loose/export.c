@@ -34,11 +34,12 @@ static const struct hr_version *loose_version(struct hr_limiter *limiter, struct
     return is_loose ? version : NULL;
 }
 
+/* A bucket always names its numbers: the receiver's limit may have others, as in a rollout, and would run into debt. */
 static struct hr_usage_rule rule_of(const struct hr_limiter *limiter, const struct hr_usage_counter *counter)
 {
     const struct hr_rule *rule = &counter->version->rule;
     struct hr_usage_rule named = {.algorithm = rule->algorithm, .period = hr_usage_rule_period(rule)};
-    if (is_throttle(limiter, counter->cell) || counter->version->base != 0) {
+    if (is_throttle(limiter, counter->cell) || counter->version->base != 0 || hr_algorithm_is_bucket(rule->algorithm)) {
         named.capacity = rule->capacity;
         named.rate = rule->rate;
     }

@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "limiter/decide/penalty.h"
 #include "limiter/loose/codec.h"
+#include "limiter/loose/discards.h"
 #include "limiter/loose/merge.h"
 #include "limiter/loose/refunds.h"
 #include "limiter/loose/relearn.h"
@@ -32,22 +33,13 @@ static uint16_t limit_version(struct hr_limiter *limiter, const struct hr_usage_
     struct hr_versions *versions = &limiter->versions;
     struct hr_version *version = &versions->versions[hr_versions_named(versions, named->name)];
     const struct hr_rule numbers = {.capacity = named->capacity, .rate = named->rate, .period_ns = named->period};
-    if (!version->is_loose) {
-        return 0;
-    }
+    hr_assert(version->is_loose);
     if (named->algorithm == HR_STRIKES) {
         version = hr_versions_strikes(versions, version, limiter->sweep.pass);
     } else if (named->capacity != 0) {
         version = hr_versions_variant_or_base(versions, version, &numbers, limiter->sweep.pass);
     }
     return version == NULL ? 0 : hr_limiter_version_number(limiter, version);
-}
-
-/* Regions load a changed limit at different moments. Numbers of periods are comparable only if their length is. */
-static bool is_compatible(const struct hr_rule *rule, const struct hr_usage_rule *named)
-{
-    return hr_algorithm_is_same(rule->algorithm, named->algorithm) &&
-           (hr_algorithm_is_bucket(rule->algorithm) || hr_usage_rule_period(rule) == named->period);
 }
 
 /* The counter's cell, created if need be, and up to date. NULL: it cannot take the report. */
@@ -65,7 +57,7 @@ static struct hr_cell *cell_for(struct hr_limiter *limiter, const struct hr_usag
     }
     struct hr_cell *cell = hr_room_cell(limiter, report->id, &limiter->versions.versions[number]);
     const struct hr_version *version = cell == NULL ? NULL : hr_cell_update(limiter, cell, context);
-    if (version == NULL || !is_compatible(&version->rule, &report->rule)) {
+    if (version == NULL || !hr_usage_rule_is_compatible(&version->rule, &report->rule)) {
         return NULL;
     }
     struct hr_version *reported = &limiter->versions.versions[number];
@@ -462,6 +454,9 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
 {
     hr_assert(!report->is_release);
     hr_assert(origin->region < limiter->usage.regions.count);
+    if (hr_usage_discard(limiter, &report->rule)) {
+        return true;
+    }
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = cell_for(limiter, report, &context);
     if (cell == NULL) {

@@ -14,6 +14,7 @@
 #include "base/units.h"
 #include "limiter/loose/queue.h"
 #include "limiter/persist/snapshot.h"
+#include "limiter/policy/limit.h"
 
 #define HR_CELL_USAGE 0x100U /* a flag of the cell: it has a record */
 
@@ -136,6 +137,23 @@ static inline const char *hr_usage_class_name(enum hr_usage_class priority)
     return names[priority];
 }
 
+/* Names a limit between regions. */
+struct hr_usage_rule {
+    uint64_t name;           /* as for hr_versions_named; 0: a rule of `throttle` */
+    uint64_t period;         /* in ns; of a quota, its calendar unit */
+    uint64_t capacity, rate; /* of a bucket, a throttle rule or a variant (version.h); else 0 */
+    enum hr_algorithm algorithm;
+    enum hr_on_partition on_partition; /* throttle only */
+};
+
+/* The rules whose reports were dropped (discards.h). */
+#define HR_USAGE_DISCARDS_MAX 16U
+struct hr_usage_discards {
+    uint32_t count;
+    bool has_more; /* than there is room for */
+    struct hr_usage_rule rules[HR_USAGE_DISCARDS_MAX];
+};
+
 struct hr_usage_pool {
     struct hr_usage_regions regions; /* count 0: there is no room for records */
     struct hr_usage_side side;
@@ -144,7 +162,7 @@ struct hr_usage_pool {
     bool is_weightless;   /* this region has weight 0, and may be stopped for good at any time */
     bool has_presumed;    /* some record may hold presumed units */
     bool has_all_regions; /* each region that can spend is heard, has caught up, and its reports are not late */
-    bool needs_resync;    /* reports may have been booked under a limit of the same name and another key */
+    bool needs_resync;    /* reports may have been dropped, or booked under a limit with another key */
     uint8_t *records;     /* index 0 is none */
     uint8_t *estimates;   /* by the same index; valid if the record has_estimate */
     uint32_t record_bytes, estimate_bytes;
@@ -156,6 +174,7 @@ struct hr_usage_pool {
     uint64_t prefetched; /* the word of the table's dirty bitmap whose records were last prefetched */
     uint32_t cursor;     /* of the pass over the due records */
     struct hr_usage_releases releases;
+    struct hr_usage_discards discards;
     struct hr_counter_snapshot outgoing; /* of the report that was addressed last */
     struct hr_usage_queue queues[HR_USAGE_REGIONS_MAX][HR_USAGE_CLASSES];
 };

@@ -5,21 +5,13 @@
 #ifndef HR_LIMITER_LOOSE_REPORT_H
 #define HR_LIMITER_LOOSE_REPORT_H
 
+#include "limiter/algorithm/algorithm.h"
 #include "limiter/limiter.h"
 #include "limiter/loose/pool.h"
 #include "limiter/persist/range.h"
 
 /* A report is acknowledged or considered lost within this time. */
 #define HR_USAGE_ACK_NS_MAX (2 * HR_NS_PER_S)
-
-/* Names a limit between regions. */
-struct hr_usage_rule {
-    uint64_t name;           /* as for hr_versions_named; 0: a rule of `throttle` */
-    uint64_t period;         /* in ns; of a quota, its calendar unit */
-    uint64_t capacity, rate; /* of a throttle rule or a variant (version.h); else 0 */
-    enum hr_algorithm algorithm;
-    enum hr_on_partition on_partition; /* throttle only */
-};
 
 struct hr_usage_report {
     struct hr_id128 id;
@@ -124,8 +116,9 @@ struct hr_usage_origin {
     bool is_weightless; /* the node file gives its region weight 0 */
 };
 
-/* Books a report that is no release, and whose numbers are at most HR_COST_MAX. False: try again later, because there
- * is no memory, the limit is not loose here, or its period has not begun here. */
+/* Books a report that is no release, and whose numbers are at most HR_COST_MAX. One of a limit that is missing
+ * here is dropped (discards.h). False: try again later, because there is no memory, or its period has not begun here.
+ */
 bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *report,
                      const struct hr_usage_origin *origin, struct hr_now now);
 
@@ -133,6 +126,13 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
 static inline uint64_t hr_usage_rule_period(const struct hr_rule *rule)
 {
     return hr_algorithm_has_calendar(rule->algorithm) ? (uint64_t)rule->unit : rule->period_ns;
+}
+
+/* Regions load a changed limit at different moments. Numbers of periods are comparable only if their length is. */
+static inline bool hr_usage_rule_is_compatible(const struct hr_rule *rule, const struct hr_usage_rule *named)
+{
+    return hr_algorithm_is_same(rule->algorithm, named->algorithm) &&
+           (hr_algorithm_is_bucket(rule->algorithm) || hr_usage_rule_period(rule) == named->period);
 }
 
 #endif

@@ -131,6 +131,12 @@ static bool has_shape(const struct hr_version *version, const struct hr_version 
            hr_id128_equal(version->key_shape, other->key_shape);
 }
 
+/* Regions share a counter only if this holds between their rules. */
+static bool has_same_period(const struct hr_rule *a, const struct hr_rule *b)
+{
+    return hr_algorithm_is_bucket(a->algorithm) || (a->unit == b->unit && a->period_ns == b->period_ns);
+}
+
 static bool zone_is_same(const struct hr_zone *a, const struct hr_zone *b)
 {
     return a == b || (a != NULL && b != NULL && a->id == b->id);
@@ -390,7 +396,7 @@ bool hr_versions_mark_leaving(struct hr_versions *versions, const struct hr_limi
             old->is_leaving = !has_shape(old, &next);
             versions->ends_keeping |= old->keeps_previous && (!set->limits[i].keep_previous ||
                                                               hr_version_calendar(old) != hr_version_calendar(&next));
-            versions->reshaped_count += old->is_leaving && hr_limit_is_loose(&set->limits[i]);
+            versions->reshaped_count += next.is_loose && (old->is_leaving || !has_same_period(&old->rule, &next.rule));
         }
     }
     for (uint32_t i = 0; i < set->deleted_count; i++) {

@@ -138,7 +138,7 @@ struct hr_versions {
     uint32_t inline_first, inline_end, free_inline_count;
     uint16_t free_inline;
     uint32_t generation;     /* loads so far */
-    uint32_t reshaped_count; /* how often a long-lived loose limit has kept its name and got another shape */
+    uint32_t reshaped_count; /* how often a long-lived loose limit has kept its name and got another shape or period */
     bool ends_keeping;       /* the next load takes keep_previous from a quota that has it, or changes its calendar */
     bool has_allocations;    /* false: global limits are decided as if they were regional */
 

@@ -1,0 +1,52 @@
+#include "limiter/loose/discards.h"
+
+#include "limiter/limiter_state.h"
+
+static bool has_limit_for(const struct hr_versions *versions, const struct hr_usage_rule *rule)
+{
+    const struct hr_version *version = &versions->versions[hr_versions_named(versions, rule->name)];
+    if (!version->is_loose) {
+        return false;
+    }
+    if (rule->algorithm == HR_STRIKES) {
+        return versions->limits[version->limit].penalty != NULL;
+    }
+    return hr_usage_rule_is_compatible(&version->rule, rule);
+}
+
+static void remember(struct hr_usage_discards *discards, const struct hr_usage_rule *rule)
+{
+    for (uint32_t i = 0; i < discards->count; i++) {
+        const struct hr_usage_rule *known = &discards->rules[i];
+        if (known->name == rule->name && known->algorithm == rule->algorithm && known->period == rule->period) {
+            return;
+        }
+    }
+    if (discards->count < HR_USAGE_DISCARDS_MAX) {
+        discards->rules[discards->count++] = *rule;
+    } else {
+        discards->has_more = true;
+    }
+}
+
+bool hr_usage_discard(struct hr_limiter *limiter, const struct hr_usage_rule *rule)
+{
+    if (rule->name == 0 || has_limit_for(&limiter->versions, rule)) { /* a rule of `throttle` needs no limit */
+        return false;
+    }
+    remember(&limiter->usage.discards, rule);
+    return true;
+}
+
+void hr_usage_review_discards(struct hr_limiter *limiter)
+{
+    struct hr_usage_discards *discards = &limiter->usage.discards;
+    bool is_wanted = discards->has_more;
+    for (uint32_t i = 0; i < discards->count; i++) {
+        is_wanted |= has_limit_for(&limiter->versions, &discards->rules[i]);
+    }
+    if (is_wanted) { /* the resync brings back the rules that are still missing */
+        limiter->usage.needs_resync = true;
+        *discards = (struct hr_usage_discards){.count = 0};
+    }
+}
