@@ -340,6 +340,19 @@ static void note_lone_region(struct hr_notes *notes, const struct hr_limits_file
     }
 }
 
+/* What other regions admitted beyond the limit is forgotten with the period, whereas a bucket repays it. */
+static void note_loose_window(struct hr_notes *notes, const struct hr_limit *limit)
+{
+    const enum hr_algorithm algorithm = limit->rule.algorithm;
+    bool is_window = algorithm == HR_FIXED_WINDOW || algorithm == HR_SLIDING_WINDOW || algorithm == HR_SLIDING_LOG;
+    if (is_window && hr_limit_is_loose(limit) && !limit->denies_all) {
+        hr_notes_add(notes,
+                     "%s is a loose %s: bursts to all regions at once can get its limit from each, in every "
+                     "period; a token_bucket holds the long-run rate",
+                     named("", limit->name).text, hr_algorithm_name(algorithm));
+    }
+}
+
 void hr_notes_add_lists(struct hr_notes *notes, const struct hr_limits_file *file)
 {
     for (uint32_t i = 0; file->list_reports != NULL && i < file->policy->list_count; i++) {
@@ -399,6 +412,9 @@ void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *fi
                          "%.*s has refund_on, which needs reports of how requests ended: from middleware, from a "
                          "gateway that reports (see docs/guides/gateways.md), or from the application",
                          (int)limit->name.bytes, limit->name.at);
+        }
+        if (region_count != 1) {
+            note_loose_window(notes, limit);
         }
         if (hr_limit_is_strict(limit) && limit->key_count > 0) {
             hr_notes_add(notes,

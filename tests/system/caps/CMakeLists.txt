@@ -15,6 +15,14 @@ foreach(case IN ITEMS Honest Presumed)
                    "$<TARGET_FILE_DIR:headroomd>" ${case})
   set_tests_properties(caps/partitions_${name} PROPERTIES LABELS region TIMEOUT 600)
 endforeach()
+foreach(case IN ITEMS Rates Released Missing ClockStep Bursts)
+  string(TOLOWER ${case} name)
+  add_test(NAME caps/rollouts_${name}
+           COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_rollouts.py"
+                   "$<TARGET_FILE_DIR:headroomd>" ${case})
+  set_tests_properties(caps/rollouts_${name} PROPERTIES LABELS region TIMEOUT 600)
+endforeach()
+set_tests_properties(caps/rollouts_released PROPERTIES FIXTURES_REQUIRED released_0.3.0)
 add_test(NAME caps/loose_accuracy
          COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/loose_accuracy.py"
                  "$<TARGET_FILE_DIR:headroomd>")
