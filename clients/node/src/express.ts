@@ -1,6 +1,7 @@
 import type { Application, NextFunction, Request, RequestHandler, Response } from "express";
 import type { Decision } from "./decision.js";
 import { isPreflight, isServed } from "./http/early.js";
+import type { OnRefusal } from "./http/hook.js";
 import { hasOnlyOtherMethods, isMountedOnRoot, recognizable } from "./http/layers.js";
 import { lookAhead, nothingAhead, type Outlook } from "./http/lookahead.js";
 import { type Deferral, type Exchange, Middleware, type MiddlewareOptions, type Routing } from "./http/middleware.js";
@@ -45,6 +46,7 @@ const CURE =
 
 /** Middleware for Express 4 and 5, which checks each request once and answers as forward auth does. */
 export function headroom({ caseSensitive = false, strict = false, ...options }: ExpressOptions = {}): Limiter {
+  if (typeof options.onRefusal === "function") options.onRefusal = withoutNext(options.onRefusal);
   const middleware = new Middleware(options, { caseSensitive, strict });
   const declarations = new Set<unknown>();
   const visits = new WeakMap<Request, Visit>();
@@ -75,7 +77,7 @@ export function headroom({ caseSensitive = false, strict = false, ...options }: 
           return true;
         }
         if (response.headersSent) response.destroy(); // A stream of events may have begun.
-        else response.status(verdict.status).end(verdict.body);
+        else response.status(verdict.status).setHeader("Content-Length", verdict.body.length).end(verdict.body);
         return false;
       })
       .then((passes) => {
@@ -155,6 +157,14 @@ export function headroom({ caseSensitive = false, strict = false, ...options }: 
     limit: { value: limit },
     exempt: { get: () => (declarations.add(exempt), exempt) },
   });
+}
+
+/** Express keeps its router's `next` on the request, where a hook could use it to run the handler. */
+function withoutNext(onRefusal: OnRefusal<Request>): OnRefusal<Request> {
+  return (decision, request) => {
+    request.next = () => undefined;
+    return onRefusal(decision, request);
+  };
 }
 
 function exchangeOf(request: Request, response: Response, at: RequestHandler): Exchange<Request> {

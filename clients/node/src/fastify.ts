@@ -2,7 +2,7 @@ import { subscribe } from "node:diagnostics_channel";
 import type { FastifyPluginAsync, FastifyReply, FastifyRequest, onRequestHookHandler } from "fastify";
 import type { Decision } from "./decision.js";
 import { isRefusalOfAuthentication } from "./http/early.js";
-import { before } from "./http/ending.js";
+import { before, outcomeOf } from "./http/ending.js";
 import { type Deferral, type Exchange, Middleware, type MiddlewareOptions } from "./http/middleware.js";
 import { below, pathOf } from "./http/path.js";
 import { requireRoute, type Route } from "./http/route.js";
@@ -134,7 +134,7 @@ export const headroom: FastifyPluginAsync<FastifyOptions> = async (app, { hook =
   });
   // This hook must not wait: Fastify goes on to the handler for as long as the reply has not ended.
   app.addHook("onSend", (request, reply, payload, done) => {
-    if (!arrived.has(request) && routeOf(request) !== false && isRefusalOfAuthentication(reply.statusCode)) {
+    if (!arrived.has(request) && routeOf(request) !== false && isRefusalOfAuthentication(outcomeOf(reply.raw))) {
       arrived.set(request, undefined);
       middleware.chargeUnseen(exchangeOf(request, reply), CURE);
     }

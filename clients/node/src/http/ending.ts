@@ -12,8 +12,20 @@ const WRITE_PAUSE_MS_MAX = 2000;
 /** Node sets `upgrade` if the server has handed the socket over to another protocol, and `stream` for HTTP/2. */
 type Message = IncomingMessage & { upgrade?: boolean; stream?: ServerHttp2Stream };
 
+/** On a response that `onRefusal` has made, the status that it would have had otherwise. */
+const USUAL_STATUS = Symbol.for("headroom.usualStatus");
+
 const watchers = new WeakMap<Socket, Set<() => void>>();
 const ownListeners = new WeakSet();
+
+export function setUsualStatus(response: ServerResponse, status: number): void {
+  Reflect.set(response, USUAL_STATUS, status);
+}
+
+/** The status that limits count. One that `onRefusal` has chosen is not the application's outcome. */
+export function outcomeOf(response: ServerResponse, status = response.statusCode): number {
+  return (Reflect.get(response, USUAL_STATUS) as number | undefined) ?? status;
+}
 
 export function hasEnded({ socket }: IncomingMessage, response: ServerResponse): boolean {
   return socket.destroyed || response.destroyed || response.writableEnded;
@@ -113,7 +125,7 @@ function hasHungUp({ httpVersionMajor, stream, socket }: Message, response: Serv
 /** Calls `listener` with the status of a response that is complete, and never if the client has hung up before that. */
 export function onDelivery(request: Message, response: ServerResponse, listener: (status: number) => void): void {
   const tell = (status: unknown) => {
-    if (!hasHungUp(request, response)) listener(status as number);
+    if (!hasHungUp(request, response)) listener(outcomeOf(response, status as number));
   };
   if (request.upgrade) before(response, "writeHead", tell);
   else onEnd(request, response, () => { tell(response.statusCode); });
@@ -126,12 +138,12 @@ export function onDelivery(request: Message, response: ServerResponse, listener:
  */
 export function onStatus(response: ServerResponse, listener: (status: number) => void): void {
   if (response.headersSent) {
-    listener(response.statusCode);
+    listener(outcomeOf(response));
     return;
   }
   let isTold = false;
   before(response, "end", () => {
-    if (!isTold && response.statusCode < 500) listener(response.statusCode);
+    if (!isTold && outcomeOf(response) < 500) listener(outcomeOf(response));
     isTold = true;
   });
 }

@@ -13,8 +13,9 @@ import { sleep } from "../time.js";
 import { type Reading, RequestReader, type Target } from "./attributes.js";
 import { Charges, type Checked, pathsOf } from "./charges.js";
 import { afterSpending, EarlyAnswers, isServed } from "./early.js";
-import { hasEnded, onDelivery, onEnd, onStatus, onWorkEnd } from "./ending.js";
+import { hasEnded, onDelivery, onEnd, onStatus, onWorkEnd, outcomeOf, setUsualStatus } from "./ending.js";
 import { responseHeaders } from "./headers.js";
+import { isForHook, type OnRefusal, refusalOf } from "./hook.js";
 import { type HeaderSource, onFirstOutput } from "./output.js";
 import { isWellFormed, pathOf } from "./path.js";
 import { badRequest, denial, MALFORMED, type Refusal } from "./refusal.js";
@@ -42,11 +43,19 @@ export interface MiddlewareOptions<Request> extends SharedClient, Route<Request>
   xRateLimitHeaders?: boolean;
   /** Tell breakers and penalties the status of each admitted request. `refund_on` works without it. */
   report?: boolean;
+  /**
+   * Makes the response to a denial that is not degraded. If it returns nothing or fails, the usual one is sent. Where a
+   * refusal replaces an answer of the application, nothing waits for a promise.
+   */
+  onRefusal?: OnRefusal<Request>;
 }
+
+/** It has a decision if `onRefusal` may make the response. */
+type Refused = { action: "refuse"; decision?: Decision } & Refusal;
 
 export type Verdict =
   | { action: "pass"; decision?: Decision; headers: Record<string, string> }
-  | ({ action: "refuse" } & Refusal)
+  | Refused
   | { action: "drop" };
 
 export function clientOf({ client, ...options }: SharedClient): Client {
@@ -74,7 +83,7 @@ type Settle = (status: number) => Verdict | undefined;
 
 export class Middleware<Request> {
   readonly client: Client;
-  readonly #options: Pick<MiddlewareOptions<Request>, "xRateLimitHeaders" | "report">;
+  readonly #options: Pick<MiddlewareOptions<Request>, "xRateLimitHeaders" | "report" | "onRefusal">;
   readonly #default: Route<Request>;
   readonly #maxDelayMs: number;
   readonly #reader: RequestReader;
@@ -88,11 +97,12 @@ export class Middleware<Request> {
     private readonly routing: Routing,
   ) {
     const { attributes, trustedProxies, maxDelayMs = 5000, ...rest } = options;
-    const { identify, limits, cost, xRateLimitHeaders, report, ...others } = rest;
+    const { identify, limits, cost, xRateLimitHeaders, report, onRefusal, ...others } = rest;
     // A bad parameter would make every request a 400.
     if (!(maxDelayMs >= 0 && maxDelayMs <= 60_000)) throw new RangeError(`maxDelayMs is 0 to 60000, not ${maxDelayMs}`);
+    if (onRefusal !== undefined && typeof onRefusal !== "function") throw new TypeError("onRefusal must be a function");
     this.#default = requireRoute({ identify, limits, cost });
-    this.#options = { xRateLimitHeaders, report };
+    this.#options = { xRateLimitHeaders, report, onRefusal };
     this.#maxDelayMs = maxDelayMs;
     this.#reader = new RequestReader(attributes, trustedProxies);
     this.client = clientOf(others);
@@ -101,8 +111,9 @@ export class Middleware<Request> {
   /** The verdict "drop" is for a client that has hung up. */
   async admit(exchange: Exchange<Request>, routes: readonly Route<Request>[] = []): Promise<Verdict> {
     const verdict = await this.#admit(exchange, routes.length > 0 ? join([this.#default, ...routes]) : this.#default);
-    if (verdict.action === "refuse") this.#chargesOf(exchange.message).isRefused = true;
-    return verdict;
+    if (verdict.action !== "refuse") return verdict;
+    this.#chargesOf(exchange.message).isRefused = true;
+    return { action: "refuse", ...(await this.#askHook(exchange, verdict)) };
   }
 
   /**
@@ -114,8 +125,9 @@ export class Middleware<Request> {
     let settle = await this.client.session.quietly("peek", this.#foresee(exchange));
     const deferral = { cancel: () => (settle = undefined) };
     if (response.headersSent) return deferral; // The answer has begun, so nothing can replace it.
-    onFirstOutput(response, headers, (status) => {
+    onFirstOutput(response, headers, (written) => {
       if (!settle || this.#chargesOf(message).isRefused) return undefined;
+      const status = outcomeOf(response, written);
       if (isServed(message, status)) {
         this.warnOnce(message, target.sent, `was served before its check, so no limit keeps that code from running. ${cure}`);
       }
@@ -125,6 +137,9 @@ export class Middleware<Request> {
       }
       if (verdict?.action !== "refuse") return undefined;
       this.#chargesOf(message).isRefused = true;
+      const refusal = this.#askHook(exchange, verdict);
+      if (!(refusal instanceof Promise)) return refusal;
+      this.warnOnce(message, target.sent, "got the usual refusal, since an early answer cannot wait. Make onRefusal synchronous.");
       return verdict;
     });
     return deferral;
@@ -190,6 +205,23 @@ export class Middleware<Request> {
     return verdictFor(decision, charges);
   }
 
+  /** It never fails, and returns a promise only if the hook does. */
+  #askHook({ request, response }: Exchange<Request>, usual: Refused): Refusal | Promise<Refusal> {
+    const { onRefusal } = this.#options;
+    if (!onRefusal || !usual.decision || response.headersSent) return usual;
+    const fail = (error: unknown) => {
+      this.client.session.warn("onRefusal has failed", error, "application");
+      return usual;
+    };
+    setUsualStatus(response, usual.status);
+    try {
+      const result = onRefusal(usual.decision, request);
+      return result instanceof Promise ? result.then((later) => refusalOf(later, usual)).catch(fail) : refusalOf(result, usual);
+    } catch (error) {
+      return fail(error);
+    }
+  }
+
   #chargesOf(message: IncomingMessage): Charges {
     const charges = Charges.of(message, this.client.session);
     charges.xRateLimitHeaders ||= this.#options.xRateLimitHeaders;
@@ -226,7 +258,11 @@ export class Middleware<Request> {
         peeked = read(terms);
         const { decision } = await this.#ask(peeked, { cost, limits: terms.limits }, charges, "peek");
         deniedBy = decision.decidedBy;
-        verdictOf = () => verdictFor(charges.merge(afterSpending(decision, cost, account.unitsSince())), charges);
+        verdictOf = () => {
+          const verdict = verdictFor(charges.merge(afterSpending(decision, cost, account.unitsSince())), charges);
+          // A denial after a peek that admits is an estimate, which must not tell a customer to pay.
+          return decision.allowed && verdict.action === "refuse" ? { ...verdict, decision: undefined } : verdict;
+        };
       }
     } catch (error) {
       // The check meets any other error again, and reports it.
@@ -360,7 +396,8 @@ function verdictFor(decision: Decision, charges: Charges): Verdict {
 }
 
 function refuse(decision: Decision, charges: Charges): Verdict {
-  return { action: "refuse", ...denial(decision, responseHeaders(decision, charges)) };
+  const refusal = denial(decision, responseHeaders(decision, charges));
+  return { action: "refuse", ...refusal, decision: isForHook(decision) ? decision : undefined };
 }
 
 /** No handler will end the response, which is what the request's slots wait for. */

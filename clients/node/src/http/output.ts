@@ -29,9 +29,19 @@ export function onFirstOutput(
   const outputs = response as unknown as Outputs;
   const originals = Object.fromEntries(OUTPUTS.map((name) => [name, outputs[name].bind(response)])) as Outputs;
   const earlierHeaders = source.getHeaders();
-  let state: "unwritten" | "open" | "replaced" = "unwritten";
+  let state: "unwritten" | "deciding" | "open" | "replaced" = "unwritten";
   let piped: Partial<Readable> | undefined;
   response.once("pipe", (stream) => (piped = stream));
+
+  /** `decide` calls the application's hooks. What they write is dropped. */
+  const decideOnce = (status: number) => {
+    state = "deciding";
+    try {
+      return decide(status);
+    } finally {
+      state = "open";
+    }
+  };
 
   const replace = ({ status, headers, body }: Refusal) => {
     const kept = Object.entries(source.getHeaders()).filter(([name]) => name in earlierHeaders || CORS_HEADER.test(name));
@@ -51,8 +61,7 @@ export function onFirstOutput(
   for (const name of OUTPUTS) {
     outputs[name] = (...parameters) => {
       if (state === "unwritten") {
-        state = "open";
-        const refusal = decide(name === "writeHead" ? Number(parameters[0]) : response.statusCode);
+        const refusal = decideOnce(name === "writeHead" ? Number(parameters[0]) : response.statusCode);
         if (refusal) replace(refusal);
       }
       if (state === "open") return originals[name](...parameters);
