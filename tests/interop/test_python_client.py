@@ -15,7 +15,7 @@ import programs
 TESTS = pathlib.Path(__file__).resolve().parent / "python_client"
 PACKAGE = TESTS.parents[2] / "clients" / "python"
 APART = ["test_faults", "test_direct", "test_direct_setups", "test_admission",  # They mostly wait, beside the rest.
-         "test_frameworks", "test_django", "test_guides"]  # They have Django settings of their own.
+         "test_frameworks", "test_django", "test_guides", "test_refusals"]  # They have Django settings of their own.
 GROUPS = [*([name] for name in APART),
           [file.stem for file in sorted(TESTS.glob("test_*.py")) if file.stem not in APART]]
 OFFLINE = ["--quiet", "--no-index", "--no-deps", "--no-build-isolation", "--no-cache-dir"]

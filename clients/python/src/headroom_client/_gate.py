@@ -3,7 +3,7 @@
 A request is an ASGI scope, or those of its keys that the WSGI middleware makes from its environ."""
 
 import json
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 from typing import Any, Literal, NamedTuple, TypeAlias
@@ -15,6 +15,7 @@ from ._decision import Decision
 from ._errors import Error, InvalidArgument, Unavailable, unknown_key
 from ._failover import Failover, Steps
 from ._headers import response_headers
+from ._hook import Reply
 from ._lease import Lease
 from ._route import Identity, declaration
 
@@ -24,6 +25,7 @@ Status: TypeAlias = int | Literal["timeout"]
 
 DEFAULT_HEADERS = {"ip": "X-Forwarded-For", "api_key": "X-Api-Key"}
 FULL_DETAIL = "the rate limiter has no room for this request"
+HOOKED_KEY = "headroom.hooked"
 REASON_BYTES_MAX = 200
 LARGE_BYTES = 1 << 16
 """So much of a response fits a socket's buffer. Sending more can take as long as the caller likes."""
@@ -33,6 +35,22 @@ class Refusal(NamedTuple):
     status: int
     headers: list[tuple[str, str]]
     body: bytes
+    decision: Decision | None = None
+    """Set if `on_refusal` may make the response."""
+    is_from_hook: bool = False
+
+
+@dataclass(slots=True)
+class Hooked:
+    """What all instances must know of a response that `on_refusal` has made, whatever their nodes."""
+
+    status: int | None = None
+    usual_status: int = 0
+    header_names: frozenset[str] = frozenset()
+
+    def outcome(self, status: Status) -> Status:
+        """The hook's status is not the application's, so limits count the usual one."""
+        return self.usual_status if status == self.status else status
 
 
 @dataclass(slots=True)
@@ -47,11 +65,21 @@ class Record(Charges):
     report: Params = field(default_factory=dict)
     may_refund_by_mistake: bool = False
     """A plain report could refund a limit that was not charged, or that gets a refund of its own."""
+    hooked: Hooked = field(default_factory=Hooked)
 
     def headers(self) -> list[tuple[str, str]]:
         if self.decision is None:
             return []
-        return list(response_headers(self.decision, x_ratelimit=self.x_ratelimit).items())
+        headers = response_headers(self.decision, x_ratelimit=self.x_ratelimit)
+        return [(name, value) for name, value in headers.items() if name.lower() not in self.hooked.header_names]
+
+    def replace_refusal(self, usual: Refusal, reply: Reply | None) -> Refusal:
+        """With the reply of `on_refusal`, unless that has declined."""
+        if reply is None:
+            return usual
+        self.hooked.status, self.hooked.usual_status = reply.status, usual.status
+        self.hooked.header_names = frozenset(name.lower() for name, _ in reply.headers)
+        return Refusal(*reply, is_from_hook=True)
 
 
 class Gate:
@@ -67,6 +95,18 @@ class Gate:
         self.default = declaration(1 if cost is None else cost, limits, identify)
         self._core, self._max_delay, self._own_root = core, max_delay, own_root
         self._x_ratelimit, self._reports = x_ratelimit_headers, report
+
+    def record_in(self, store: MutableMapping[str, Any]) -> Record:
+        """`store` is a request's scope or environ."""
+        record: Record = store.setdefault(self.record_key, Record(hooked=store.setdefault(HOOKED_KEY, Hooked())))
+        return record
+
+    def drop_record(self, store: MutableMapping[str, Any]) -> None:
+        store.pop(self.record_key, None)
+        store.pop(HOOKED_KEY, None)
+
+    def warn_of_hook(self, error: Exception) -> None:
+        self._core.warn(f"on_refusal has failed: {error!r}")
 
     def delay_of(self, lease: Lease) -> float:
         return min(lease.decision.delay, self._max_delay)  # Only a node of an older release answers with more.
@@ -119,12 +159,12 @@ class Gate:
         if record.reporter is self:
             record.reporter = None
             cost = 0 if record.may_refund_by_mistake else None
-            yield from self._tell("report", [record.report | {"cost": cost}], status)
+            yield from self._tell("report", [record.report | {"cost": cost}], record.hooked.outcome(status))
 
     def refund(self, record: Record, status: Status) -> Steps[None]:
         """For a request whose caller has not hung up. Further calls do nothing."""
         if refunds := record.take_refunds(self._core):
-            yield from self._tell("refund", refunds, status)
+            yield from self._tell("refund", refunds, record.hooked.outcome(status))
 
     def _tell(self, method: str, calls: list[Params], status: Status) -> Steps[None]:
         try:
@@ -224,9 +264,12 @@ def _denial(decision: Decision) -> Refusal:
     if decision.failure:  # The cause names the nodes, so it goes to the log only.
         return _problem(503, detail="the rate limiter cannot decide now", code="UNAVAILABLE")
     status, cause = (403, "denied by the rule") if decision.reason == "rule" else (429, "over the limit")
-    return _problem(status, detail=FULL_DETAIL if decision.reason == "full" else f"{cause} {decision.decided_by}",
-                    decided_by=decision.decided_by or "", **({"reason": decision.reason} if decision.reason else {}),
-                    retry_after_ms=-1 if decision.retry_after is None else round(decision.retry_after * 1000))
+    refusal = _problem(status, detail=FULL_DETAIL if decision.reason == "full" else f"{cause} {decision.decided_by}",
+                       decided_by=decision.decided_by or "", **({"reason": decision.reason} if decision.reason else {}),
+                       retry_after_ms=-1 if decision.retry_after is None else round(decision.retry_after * 1000))
+    if decision.degraded or decision.reason == "full":  # A fault must not tell a customer to pay.
+        return refusal
+    return refusal._replace(decision=decision)
 
 
 def _problem(status: int, /, **members: object) -> Refusal:

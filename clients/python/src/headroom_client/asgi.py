@@ -8,10 +8,11 @@ import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, MutableMapping, Sequence
 from typing import Any, TypeAlias, Unpack
 
-from . import _sources
+from . import _hook, _sources
 from ._async import AsyncClient, AsyncSlots
+from ._decision import Decision
 from ._failover import Options, Steps
-from ._gate import LARGE_BYTES, Cost, Gate, Record, Refusal, Status, body_bytes
+from ._gate import LARGE_BYTES, Cost, Gate, Refusal, Status, body_bytes
 from ._layout import WRAP_CURE, Probe
 from ._lease import Lease
 from ._route import Identity, Route
@@ -25,6 +26,7 @@ Receive: TypeAlias = Callable[[], Awaitable[Message]]
 Send: TypeAlias = Callable[[Message], Awaitable[None]]
 App: TypeAlias = Callable[[Scope, Receive, Send], Awaitable[None]]
 Identify: TypeAlias = Callable[[Scope], Identity | None | Awaitable[Identity | None]]
+OnRefusal: TypeAlias = Callable[[Decision, Scope], App | None | Awaitable[App | None]]
 
 STARTS = frozenset({"http.response.start", "websocket.http.response.start", "websocket.accept"})
 RECEIVE_TURNS = 32  # Of the event loop. Each Starlette BaseHTTPMiddleware further out takes some to pass a message on.
@@ -45,18 +47,21 @@ class RateLimitMiddleware:
     max_delay: the longest wait for a leaky bucket, in seconds. A request with a longer delay is denied.
     x_ratelimit_headers: also send X-RateLimit-Limit, -Remaining and -Reset.
     report: tell breakers and penalties the status of each admitted request. `refund_on` works without it.
+    on_refusal: gets a denial that is not degraded and the scope, and returns the response as an ASGI application, such
+        as a Response of Starlette. It may be async. If it returns None or fails, the usual response is sent.
     """
 
     def __init__(self, app: App, nodes: str | Iterable[str] | AsyncClient = "127.0.0.1:7400", *,
                  attributes: Mapping[str, _sources.Specs] | None = None, identify: Identify | None = None,
                  limits: Sequence[str] | None = None, cost: Cost = 1, trusted_proxies: Iterable[str] | None = None,
                  max_delay: float = 5.0, x_ratelimit_headers: bool = False, report: bool = False,
-                 **options: Unpack[Options]) -> None:
+                 on_refusal: OnRefusal | None = None, **options: Unpack[Options]) -> None:
         if isinstance(nodes, Client):
             raise TypeError("the middleware takes an AsyncClient: a Client would block the event loop")
         if isinstance(nodes, AsyncClient) and options:
             raise TypeError(f"give {min(options)!r} to the client, not to the middleware that shares it")
         self.app = app
+        self._on_refusal = _hook.checked_hook(on_refusal)
         self.client = nodes if isinstance(nodes, AsyncClient) else AsyncClient(nodes, **options)
         # A FastAPI that is wrapped from outside puts its root path into the scope only after this middleware has run.
         own_root = root if isinstance(root := getattr(app, "root_path", ""), str) else ""
@@ -91,6 +96,9 @@ class RateLimitMiddleware:
         probe = Probe(self._gate.default, route.identify, WRAP_CURE)
         await probe.run_async("the ASGI application", scope.get("session"), scope)
 
+    def _hook_argument(self, scope: Scope) -> object:
+        return scope
+
     def _attributes(self, scope: Scope, identity: Identity) -> Identity:
         params, _ = self._gate.describe(scope, identity)
         return dict(params["attributes"])
@@ -105,10 +113,10 @@ class _Response:
     """Checks a request, and watches its response: adds the headers, frees the slots, reports the outcome."""
 
     def __init__(self, middleware: RateLimitMiddleware, scope: Scope, receive: Receive, send: Send) -> None:
-        self._client, self._gate = middleware.client, middleware._gate
+        self._middleware, self._client, self._gate = middleware, middleware.client, middleware._gate
         self._scope, self._receive, self._send = scope, receive, send
         self._is_outermost = self._gate.record_key not in scope
-        self._record: Record = scope.setdefault(self._gate.record_key, Record())
+        self._record = self._gate.record_in(scope)
         self._slots: list[AsyncSlots] = []
         self._status: int | None = None
         self._bytes, self._bytes_expected = 0, float("inf")
@@ -124,13 +132,23 @@ class _Response:
         if self._record.decision is not None:
             scope["headroom"] = self._record.decision
         if isinstance(verdict, Refusal):
-            return verdict
+            return await self._ask_hook(verdict, scope)
         if (slots := AsyncSlots(self._client, verdict)).are_held:
             self._slots.append(slots)
             slots.keep()
         if delay := self._gate.delay_of(verdict):
             await asyncio.sleep(delay)
         return None
+
+    async def _ask_hook(self, usual: Refusal, scope: Scope) -> Refusal:
+        if usual.decision is None or (hook := self._middleware._on_refusal) is None:
+            return usual
+        try:
+            response = hook(usual.decision, self._middleware._hook_argument(scope))
+            return self._record.replace_refusal(usual, await _hook.read_asgi(response, scope, self._middleware.app))
+        except Exception as error:
+            self._gate.warn_of_hook(error)
+            return usual
 
     async def run(self, app: App) -> None:
         try:
@@ -142,7 +160,7 @@ class _Response:
             await self._end(self._status or 500, self._status is None and await self._may_refund())
         finally:
             if self._is_outermost:
-                self._scope.pop(self._gate.record_key, None)
+                self._gate.drop_record(self._scope)
             await self._release()
 
     async def _watch_receive(self) -> Message:

@@ -19,7 +19,8 @@ from django.http import HttpResponse, RawPostDataException  # type: ignore[impor
 from django.urls import get_resolver  # type: ignore[import-untyped]
 from django.utils.module_loading import import_string  # type: ignore[import-untyped]
 
-from . import _django_views
+from . import _django_views, _hook
+from ._decision import Decision
 from ._failover import log
 from ._gate import LARGE_BYTES, Refusal, Request, body_bytes
 from ._layout import name_of, warn_once
@@ -32,6 +33,7 @@ __all__ = ["RateLimitMiddleware", "exempt", "limit"]
 
 T = TypeVar("T")
 MARK = "_headroom"
+FUNCTION_OPTIONS = "identify", "cost", "on_refusal"
 AFTER_INITIAL = declaration(None, None, None)
 """The innermost declaration of a view of REST framework whose handler has none."""
 
@@ -54,22 +56,22 @@ class _Refused(PermissionDenied):  # type: ignore[misc]
 
 class RateLimitMiddleware:
     """Checks each request just before its view, or in REST framework after authentication and permissions. The setting
-    `HEADROOM` has the options of `headroom.wsgi.RateLimitMiddleware`. `identify` and `cost` get the request, and may be
-    given by a dotted path.
+    `HEADROOM` has the options of `headroom.wsgi.RateLimitMiddleware`. `identify` and `cost` get the request.
+    `on_refusal` gets the decision and the request, and returns an `HttpResponse`. Each may be given by a dotted path.
 
     Under ASGI the check runs in the request's thread, so that they can use `request.user` and the database."""
 
     sync_capable = async_capable = True
 
     def __init__(self, get_response: Callable[[Any], Any]) -> None:
-        options = {name: import_string(value) if name in ("identify", "cost") and isinstance(value, str) else value
+        options = {name: import_string(value) if name in FUNCTION_OPTIONS and isinstance(value, str) else value
                    for name, value in getattr(settings, "HEADROOM", {}).items()}
         self._shared = _Middleware[Callable[[Any], Any]](get_response, **options)
         if iscoroutinefunction(get_response):
             markcoroutinefunction(self)
 
     def __call__(self, request: Any) -> Any:
-        checks = _Checks(self._shared, getattr(request, "scope", request.META))
+        checks = _Checks(self._shared, getattr(request, "scope", request.META), functools.partial(_call_hook, request))
         request.META[MARK] = _Visit(checks, functools.partial(_describe, request))
         if iscoroutinefunction(self):
             return self._call_async(request, checks)
@@ -214,8 +216,25 @@ def _describe(request: Any) -> Request:
     return _request(meta | {name: part.decode("latin-1") for name, part in parts.items()})
 
 
+def _call_hook(request: Any, hook: Callable[..., Any], decision: Decision) -> _hook.Reply | None:
+    if (response := _caller(request)(functools.partial(hook, decision))) is None:
+        return None
+    if hasattr(response, "render"):
+        response = response.render()
+    cookies = [("Set-Cookie", cookie.OutputString()) for cookie in response.cookies.values()]
+    return _hook.reply(response.status_code, [*response.items(), *cookies], response.getvalue())
+
+
 def _response(refusal: Refusal | None) -> Any:
-    return refusal and HttpResponse(refusal.body, status=refusal.status, headers=dict(refusal.headers))
+    if refusal is None:
+        return None
+    response = HttpResponse(refusal.body, status=refusal.status)
+    for name, value in refusal.headers:
+        if name == "Set-Cookie":
+            response.cookies.load(value)
+        else:
+            response[name] = value
+    return response
 
 
 def _finish(request: Any, checks: _Checks, response: Any) -> Any:

@@ -37,7 +37,8 @@ class Limiter:
     gets there, as by authentication, is checked then, and a refusal takes the place of that answer. If the application
     has an exception handler for a refusal's status, that makes the response.
 
-    The options are those of `headroom.asgi.RateLimitMiddleware`, but `identify` and `cost` get an `HTTPConnection`."""
+    The options are those of `headroom.asgi.RateLimitMiddleware`, but `identify`, `cost` and `on_refusal` get an
+    `HTTPConnection`. A response of `on_refusal` takes the place of an exception handler's."""
 
     def __init__(self, **options: Any) -> None:
         self._options, self._mark = options, f"_headroom_{id(self)}"
@@ -76,6 +77,9 @@ class _Middleware(RateLimitMiddleware):
     def __init__(self, app: App, mark: str, options: dict[str, Any]) -> None:
         super().__init__(app, **options)
         self._mark = mark
+
+    def _hook_argument(self, scope: Scope) -> object:
+        return HTTPConnection(scope)
 
     async def _serve(self, scope: Scope, receive: Receive, send: Send) -> None:
         response = _Response(self, scope, receive, send)
@@ -177,6 +181,8 @@ class _Visit:
             await response(scope, receive, lambda message: send(self._without_our_headers(message)))
 
     def _exception(self, refusal: Refusal) -> HTTPException:
+        if refusal.is_from_hook:  # The exception only ends the request. The answer that it causes is replaced.
+            return HTTPException(refusal.status, "refused")
         is_problem = ("Content-Type", "application/problem+json") in refusal.headers
         detail = json.loads(refusal.body)["detail"] if is_problem else None
         return HTTPException(refusal.status, detail, dict(self._response._record.headers()))
@@ -207,4 +213,6 @@ def _name(scope: Scope) -> str:
 
 
 def _handler(application: object, scope: Scope, refusal: Refusal) -> Any:
-    return getattr(application, "exception_handlers", {}).get(refusal.status) if scope["type"] == "http" else None
+    if refusal.is_from_hook or scope["type"] != "http":
+        return None
+    return getattr(application, "exception_handlers", {}).get(refusal.status)

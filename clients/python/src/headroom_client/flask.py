@@ -15,6 +15,8 @@ from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 import flask
 from werkzeug.exceptions import HTTPException, default_exceptions
 
+from . import _hook
+from ._decision import Decision
 from ._gate import Refusal
 from ._route import EXEMPT, Identity, Route, declaration
 from ._views import Visit, declare, declared, handler_of
@@ -29,7 +31,8 @@ class Limiter:
     """Checks each request after all `before_request` functions. A refusal is an `HTTPException`, for error handlers.
 
     The options are those of `headroom.wsgi.RateLimitMiddleware`, and `app.config["HEADROOM"]` may have more. `identify`
-    and `cost` take no argument: they read `flask.request` and `flask.g`."""
+    and `cost` take no argument: they read `flask.request` and `flask.g`. `on_refusal` takes only the decision, and
+    returns what a view would, which passes no error handler."""
 
     def __init__(self, app: flask.Flask | None = None, **options: Any) -> None:
         self._options, self._mark = options, f"_headroom_{id(self)}"
@@ -42,7 +45,7 @@ class Limiter:
         process: Callable[..., flask.Response] = app.process_response
 
         def wsgi_app(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
-            response = _Response(shared, environ, start_response)
+            response = _Response(shared, environ, start_response, _call_hook)
             environ[self._mark] = Visit(response, lambda: _request(flask.request.environ))
             return response.run(shared.app)
 
@@ -111,8 +114,15 @@ def _call(function: Callable[[], Any]) -> Any:
     return flask.current_app.ensure_sync(function)()
 
 
+def _call_hook(hook: Callable[..., Any], decision: Decision) -> _hook.Reply | None:
+    result = _call(functools.partial(hook, decision))
+    response = None if result is None else flask.current_app.make_response(result)
+    return _hook.read_wsgi(response, flask.request.environ, None)
+
+
 def _exception(refusal: Refusal) -> HTTPException:
-    error = default_exceptions[refusal.status]()
+    """Flask gives an exception without a code to no error handler."""
+    error = HTTPException() if refusal.is_from_hook else default_exceptions[refusal.status]()
     error.response = flask.Response(refusal.body, refusal.status, refusal.headers)
     return error
 

@@ -3,19 +3,20 @@
     app.wsgi_app = RateLimitMiddleware(app.wsgi_app, nodes=["10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400"])
 """
 
+import http.client
 import select
 import time
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping, Sequence
-from http import HTTPStatus
-from typing import Any, Generic, TypeVar, Unpack
+from typing import Any, Generic, TypeAlias, TypeVar, Unpack
 from urllib.parse import quote, unquote_to_bytes
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
-from . import _normalize, _sources
+from . import _hook, _normalize, _sources
 from ._async import AsyncClient
+from ._decision import Decision
 from ._failover import Options
-from ._gate import LARGE_BYTES, Cost, Gate, Record, Refusal, Request, Status, body_bytes
+from ._gate import LARGE_BYTES, Cost, Gate, Refusal, Request, Status, body_bytes
 from ._layout import WRAP_CURE, Probe
 from ._route import Identity, Route
 from ._sync import Client, Slots
@@ -24,6 +25,8 @@ __all__ = ["RateLimitMiddleware"]
 
 
 A = TypeVar("A")
+CallHook: TypeAlias = Callable[[Callable[..., Any], Decision], _hook.Reply | None]
+"""Calls `on_refusal` as a framework's users expect, and reads its response."""
 
 
 class _Middleware(Generic[A]):
@@ -34,12 +37,13 @@ class _Middleware(Generic[A]):
                  identify: Callable[[Any], Identity | None] | None = None,
                  limits: Sequence[str] | None = None, cost: Cost = 1, trusted_proxies: Iterable[str] | None = None,
                  max_delay: float = 5.0, x_ratelimit_headers: bool = False, report: bool = False,
-                 **options: Unpack[Options]) -> None:
+                 on_refusal: Callable[..., Any] | None = None, **options: Unpack[Options]) -> None:
         if isinstance(nodes, AsyncClient):
             raise TypeError("this middleware takes a Client, not an AsyncClient")
         if isinstance(nodes, Client) and options:
             raise TypeError(f"give {min(options)!r} to the client, not to the middleware that shares it")
         self.app = app
+        self._on_refusal = _hook.checked_hook(on_refusal)
         self.client = nodes if isinstance(nodes, Client) else Client(nodes, **options)
         if self.client is not nodes:  # Tests make many applications, and WSGI has no shutdown.
             weakref.finalize(self, self.client.close)
@@ -50,20 +54,24 @@ class _Middleware(Generic[A]):
 
 class RateLimitMiddleware(_Middleware[WSGIApplication]):
     """As `headroom.asgi.RateLimitMiddleware`, with a `Client`. `identify` and `cost` get the request's environ, and
-    the application finds the decision in `environ["headroom"]`."""
+    the application finds the decision in `environ["headroom"]`. `on_refusal` gets the decision and the environ, and
+    returns a WSGI application, such as a Response of Werkzeug."""
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
         def checked(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
             if not (refusal := response.check(_request(environ), route)):
                 return self.app(environ, start_response)
-            start_response(f"{refusal.status} {HTTPStatus(refusal.status).phrase}",
+            start_response(f"{refusal.status} {http.client.responses.get(refusal.status, 'Refused')}",
                            [("Content-Length", str(len(refusal.body))), *refusal.headers])
             return [] if environ["REQUEST_METHOD"] == "HEAD" else [refusal.body]
+
+        def call_hook(hook: Callable[..., Any], decision: Decision) -> _hook.Reply | None:
+            return _hook.read_wsgi(hook(decision, environ), environ, self.app)
 
         if (route := self._gate.default.evaluated(lambda function: function(environ))).identify is None:
             body = self.app(environ, start_response)
         else:
-            response = _Response(self, environ, start_response)
+            response = _Response(self, environ, start_response, call_hook)
             body = response.run(checked)
         probe = Probe(self._gate.default, route.identify, WRAP_CURE)
         probe.run("the WSGI application", None, lambda function: function(environ))
@@ -114,10 +122,11 @@ def _has_hung_up(environ: Mapping[str, Any]) -> bool:
 class _Checks:
     """Checks a request. At its end it frees the slots and reports the outcome. `store` is its environ or scope."""
 
-    def __init__(self, middleware: _Middleware[Any], store: MutableMapping[str, Any]) -> None:
+    def __init__(self, middleware: _Middleware[Any], store: MutableMapping[str, Any], call_hook: CallHook) -> None:
         self._client, self.gate, self._store = middleware.client, middleware._gate, store
         self._is_outermost = self.gate.record_key not in store
-        self._record: Record = store.setdefault(self.gate.record_key, Record())
+        self._record = self.gate.record_in(store)
+        self._on_refusal, self._call_hook = middleware._on_refusal, call_hook
         self._slots: list[Slots] = []
 
     def check(self, request: Request, route: Route) -> Refusal | None:
@@ -127,13 +136,22 @@ class _Checks:
         if self._record.decision is not None:
             self._store["headroom"] = self._record.decision
         if isinstance(verdict, Refusal):
-            return verdict
+            return self._ask_hook(verdict)
         if verdict._interval() is not None:
             self._slots.append(slots := Slots(self._client, verdict))
             slots.keep()
         if delay := self.gate.delay_of(verdict):
             time.sleep(delay)
         return None
+
+    def _ask_hook(self, usual: Refusal) -> Refusal:
+        if usual.decision is None or self._on_refusal is None:
+            return usual
+        try:
+            return self._record.replace_refusal(usual, self._call_hook(self._on_refusal, usual.decision))
+        except Exception as error:
+            self.gate.warn_of_hook(error)
+            return usual
 
     def headers(self) -> list[tuple[str, str]]:
         return self._record.headers() if self._is_outermost else []
@@ -149,7 +167,7 @@ class _Checks:
 
     def end(self, status: Status | None) -> None:
         if self._is_outermost:
-            self._store.pop(self.gate.record_key, None)
+            self.gate.drop_record(self._store)
         while self._slots:
             self._slots.pop().release()
         if status and self._record.reporter is self.gate:
@@ -159,8 +177,9 @@ class _Checks:
 class _Response(_Checks):
     """Watches a response, to add the headers and to find its end."""
 
-    def __init__(self, middleware: _Middleware[Any], environ: WSGIEnvironment, start_response: StartResponse) -> None:
-        super().__init__(middleware, environ)
+    def __init__(self, middleware: _Middleware[Any], environ: WSGIEnvironment, start_response: StartResponse,
+                 call_hook: CallHook) -> None:
+        super().__init__(middleware, environ, call_hook)
         self._start_response = start_response
         self._environ = environ
         self._body: Iterable[bytes] = ()
