@@ -1,13 +1,14 @@
 // Package headroomecho limits the requests of an echo server. It is package headroomhttp with echo's context, and it
 // reports the status that echo answers for an error that a handler has returned.
 //
-// If the server has its own HTTPErrorHandler, that answers refusals. It gets an [*echo.HTTPError] with the status and a
-// text, and the RateLimit headers are already set. Otherwise, or if it answers 500, the answer is that of package
-// headroomhttp.
+// If the server has its own HTTPErrorHandler, that answers the refusals that OnRefusal does not. It gets an
+// [*echo.HTTPError] with the status and a text, and the RateLimit headers are already set. Otherwise, or if it answers
+// 500, the answer is that of package headroomhttp.
 package headroomecho
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"reflect"
@@ -31,6 +32,9 @@ type Config struct {
 	XRateLimitHeaders bool
 	Report            bool
 	Logger            *slog.Logger
+
+	// OnRefusal answers as a handler does, or returns an [*echo.HTTPError]. Any other error is logged, and gives the usual answer.
+	OnRefusal func(c echo.Context, d headroom.Decision) error
 }
 
 // A Limiter checks each request once, as [headroomhttp.Limiter] does. The decision is in the request's context, for
@@ -87,17 +91,53 @@ func (l *Limiter) serve(c echo.Context, w http.ResponseWriter, route Route, next
 	if route.Limits != nil {
 		handler = l.plain.Limit(headroomhttp.Route{Limits: route.Limits}, serveCall)
 	}
-	handler.ServeHTTP(refuser{call.front, c}, c.Request().WithContext(context.WithValue(c.Request().Context(), callKey{}, call)))
+	handler.ServeHTTP(refuser{call.front, c, l, w}, c.Request().WithContext(context.WithValue(c.Request().Context(), callKey{}, call)))
 	return call.err
 }
 
-// A refuser leaves refusals to the application's error handler.
+// A refuser leaves refusals to OnRefusal, or else to the application's error handler.
 type refuser struct {
 	*echo.Response
 	context echo.Context
+	limiter *Limiter
+	target  http.ResponseWriter // Where the refusal goes in the end.
+}
+
+// usualStatusKey is where echo's context keeps the usual status of a refusal that OnRefusal has got.
+const usualStatusKey = "headroom usual status"
+
+func (w refuser) Reset() {
+	if r, ok := w.target.(replacement); ok {
+		for _, name := range r.staleHeaders {
+			r.Header().Del(name)
+		}
+	}
 }
 
 func (w refuser) Refuse(refusal *gate.Refusal) bool {
+	return w.answerByHook(refusal) || w.answerByErrorHandler(refusal)
+}
+
+func (w refuser) answerByHook(refusal *gate.Refusal) bool {
+	c, hook := w.context, w.limiter.cfg.OnRefusal
+	return hook != nil && w.limiter.gate.AnswerByHook(w.Response, refusal, func(buffer http.ResponseWriter, d headroom.Decision) error {
+		defer c.SetResponse(c.Response())
+		defer c.SetHandler(c.Handler())
+		response := echo.NewResponse(buffer, c.Echo())
+		response.Status = refusal.Status
+		c.SetResponse(response)
+		c.SetHandler(func(echo.Context) error { return errors.New("the handler of a refused request cannot be called") })
+		c.Set(usualStatusKey, refusal.Status)
+		err := hook(c, d)
+		if errors.As(err, new(*echo.HTTPError)) {
+			c.Error(err)
+			return nil
+		}
+		return err
+	})
+}
+
+func (w refuser) answerByErrorHandler(refusal *gate.Refusal) bool {
 	c, e := w.context, w.context.Echo()
 	if reflect.ValueOf(e.HTTPErrorHandler).Pointer() == reflect.ValueOf(e.DefaultHTTPErrorHandler).Pointer() {
 		return false

@@ -100,15 +100,8 @@ func (l *Limiter) checkEnded(c echo.Context, err error) {
 // checkAnswer checks a request whose answer is about to be written. A refusal takes the place of that answer, and of its
 // headers except the kept ones. The check is synchronous, so the writer finds its answer committed either way.
 func (l *Limiter) checkAnswer(c echo.Context, answer *echo.Response, kept []string) (isRefused bool) {
-	own := slices.Collect(maps.Keys(answer.Header()))
-	refusal := echo.NewResponse(answer.Writer, c.Echo())
-	refusal.Before(func() {
-		for _, name := range own {
-			if name != echo.HeaderContentType && !slices.Contains(kept, name) {
-				refusal.Header().Del(name)
-			}
-		}
-	})
+	own := slices.DeleteFunc(slices.Collect(maps.Keys(answer.Header())), func(name string) bool { return slices.Contains(kept, name) })
+	refusal := replacement{echo.NewResponse(answer.Writer, c.Echo()), own}
 	_ = l.serve(c, refusal, Route{}, func(c echo.Context) error {
 		report(c, answer.Status)
 		return nil
@@ -119,7 +112,16 @@ func (l *Limiter) checkAnswer(c echo.Context, answer *echo.Response, kept []stri
 	return refusal.Committed
 }
 
+// A replacement is the response for a refusal that would take the place of an answer.
+type replacement struct {
+	*echo.Response
+	staleHeaders []string
+}
+
 func report(c echo.Context, status int) {
+	if usual, ok := c.Get(usualStatusKey).(int); ok {
+		status = usual
+	}
 	if pass := gate.PassOf(c.Request().Context()); pass != nil && pass.TakeReport() {
 		pass.Report(status, gate.HasHungUp(c.Request().Context().Err()))
 	}

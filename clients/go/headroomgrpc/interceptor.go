@@ -54,6 +54,10 @@ type Config struct {
 	// 500. A caller that cancels, or whose own deadline passes, causes no failure. Limits with refund_on work without it.
 	Report bool
 
+	// OnRefusal returns the status error for a denial that is not degraded. What it gives to [grpc.SetTrailer] replaces the
+	// usual metadata with the same keys. If it returns nil or another error, or panics, the usual error is sent.
+	OnRefusal func(ctx context.Context, fullMethod string, d headroom.Decision) error
+
 	// Logger gets the causes that callers are not told. The default is slog.Default.
 	Logger *slog.Logger
 }
@@ -76,9 +80,10 @@ func FromContext(ctx context.Context) (headroom.Decision, bool) { return gate.Fr
 // A call may pass several limiters. If their clients have the same nodes, it pays each counter once, at the highest cost
 // that they name, gets one set of headers, and is reported once.
 type Limiter struct {
-	gate     *gate.Gate
-	identify func(context.Context, string) (headroom.Attributes, bool)
-	cost     func(context.Context, string) int64
+	gate      *gate.Gate
+	identify  func(context.Context, string) (headroom.Attributes, bool)
+	cost      func(context.Context, string) int64
+	onRefusal func(context.Context, string, headroom.Decision) error
 }
 
 // New returns a limiter. It fails only for a bad configuration.
@@ -95,7 +100,7 @@ func New(client *headroom.Client, cfg Config) (*Limiter, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Limiter{g, cfg.Identify, cfg.Cost}, nil
+	return &Limiter{g, cfg.Identify, cfg.Cost, cfg.OnRefusal}, nil
 }
 
 // Unary is a [grpc.UnaryServerInterceptor].
@@ -131,8 +136,7 @@ func (l *Limiter) serve(ctx context.Context, fullMethod string, next func(contex
 		if ctx.Err() != nil {
 			return status.FromContextError(ctx.Err()).Err()
 		}
-		grpc.SetTrailer(ctx, metadataOf(refusal.Header))
-		return status.Error(refusalCodes[refusal.Status], refusal.Detail)
+		return l.refuse(ctx, fullMethod, refusal)
 	}
 	outcome := http.StatusInternalServerError // Stays after a panic.
 	inner := withHeader(ctx, pass)

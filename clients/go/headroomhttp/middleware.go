@@ -52,6 +52,10 @@ type Config struct {
 	// Limits with refund_on work without it.
 	Report bool
 
+	// OnRefusal answers a denial that is not degraded, with a status from 300 to 599. The RateLimit headers and Retry-After
+	// are already set. If it writes nothing or panics, the usual answer is sent.
+	OnRefusal func(w http.ResponseWriter, r *http.Request, d headroom.Decision)
+
 	// Logger gets the causes that end users are not told, and warnings about the layout of routes. The default is slog.Default.
 	Logger *slog.Logger
 }
@@ -143,14 +147,7 @@ func (l *Limiter) serve(w http.ResponseWriter, r *http.Request, route *Route, ne
 	request.Cost = gate.Cost(r, route.Cost, route.CostOf, l.cfg.Cost)
 	pass, refusal := l.gate.Admit(r.Context(), &request)
 	if refusal != nil {
-		removeHeaders(w.Header(), refusal.Outer)
-		addAll(w.Header(), refusal.Header)
-		if framework, ok := w.(gate.Refuser); ok && framework.Refuse(refusal) {
-			return
-		}
-		w.Header().Set("Content-Type", "application/problem+json")
-		w.WriteHeader(refusal.Status)
-		json.NewEncoder(w).Encode(refusal)
+		l.refuse(w, r, refusal)
 		return
 	}
 	removeHeaders(w.Header(), pass.Outer)
@@ -161,6 +158,29 @@ func (l *Limiter) serve(w http.ResponseWriter, r *http.Request, route *Route, ne
 	} else {
 		next.ServeHTTP(w, r)
 	}
+}
+
+func (l *Limiter) refuse(w http.ResponseWriter, r *http.Request, refusal *gate.Refusal) {
+	framework, hasFramework := w.(gate.Refuser)
+	if hasFramework {
+		framework.Reset()
+	}
+	removeHeaders(w.Header(), refusal.Outer)
+	addAll(w.Header(), refusal.Header)
+	if hasFramework && framework.Refuse(refusal) {
+		return
+	}
+	hook := func(w http.ResponseWriter, d headroom.Decision) error {
+		l.cfg.OnRefusal(w, r, d)
+		return nil
+	}
+	if l.cfg.OnRefusal != nil && l.gate.AnswerByHook(w, refusal, hook) {
+		return
+	}
+	w.Header().Set("Content-Type", "application/problem+json")
+	w.Header().Del("Content-Length")
+	w.WriteHeader(refusal.Status)
+	json.NewEncoder(w).Encode(refusal)
 }
 
 // writtenPath returns the path as the end user has escaped it. EscapedPath alone decodes a %2F if the path also has a

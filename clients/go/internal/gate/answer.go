@@ -34,10 +34,16 @@ type Refusal struct {
 
 	Header http.Header `json:"-"`
 	Outer  *Pass       `json:"-"` // The pass whose headers these replace, if any.
+
+	decision *headroom.Decision // Set if OnRefusal may answer.
+	passes   []*Pass            // With decision, those of all outer gates.
 }
 
 // A Refuser is a response writer whose framework may have its own way to answer a refusal.
 type Refuser interface {
+	// Reset removes the headers of an answer that the refusal replaces.
+	Reset()
+
 	// Refuse reports whether it has answered. The refusal's headers are already set.
 	Refuse(*Refusal) bool
 }

@@ -141,8 +141,12 @@ func (g *Gate) check(ctx context.Context, r *Request, p *Pass) *Refusal {
 	p.asked = time.Now()
 	lease, err := g.ask(ctx, p)
 	if d, ok := denialOf(err); ok {
-		refusal := denial(including(p.paid(), d), p.xRateLimit)
+		d = including(p.paid(), d)
+		refusal := denial(d, p.xRateLimit)
 		refusal.Outer = p.Outer.supersede()
+		if isForHook(d) {
+			refusal.decision, refusal.passes = &d, passesOf(ctx, r.Target)
+		}
 		return refusal
 	} else if err != nil {
 		return g.refusalOfCheck(&p.question, err)

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -34,6 +35,7 @@ type Pass struct {
 	tellsOutcome atomic.Bool // To breakers and penalties. Of a request's passes, only one does.
 	hasInner     atomic.Bool
 	superseded   atomic.Bool
+	usualStatus  atomic.Int32 // That of an inner gate's refusal, if OnRefusal may have changed it.
 }
 
 // HoldsSlots reports whether the pass has anything to release.
@@ -67,6 +69,7 @@ func (p *Pass) Report(status int, hasHungUp bool) {
 	if status == 0 {
 		return
 	}
+	status = cmp.Or(int(p.usualStatus.Load()), status)
 	ctx, client := context.WithoutCancel(p.ctx), p.gate.client
 	var reports sync.WaitGroup
 	send := func(call func() error) {
