@@ -1,9 +1,11 @@
 package headroom.gateway;
 
+import headroom.Decision;
 import headroom.http.Admission;
 import headroom.http.Gate;
 import headroom.http.Incoming;
 import headroom.http.Refusal;
+import headroom.http.Reply;
 import headroom.http.Route;
 import java.net.InetSocketAddress;
 import java.util.List;
@@ -22,6 +24,7 @@ import org.springframework.http.HttpStatusCode;
 import org.springframework.http.server.reactive.ServerHttpRequest;
 import org.springframework.http.server.reactive.ServerHttpRequestDecorator;
 import org.springframework.http.server.reactive.ServerHttpResponse;
+import org.springframework.http.server.reactive.ServerHttpResponseDecorator;
 import org.springframework.web.ErrorResponse;
 import org.springframework.web.server.ServerWebExchange;
 import org.springframework.web.server.WebFilterChain;
@@ -40,19 +43,23 @@ final class Exchange {
 
     private final ServerHttpRequest request;
     private final ServerHttpResponse response;
+    private final GatewayRefusalHook hook;
     private final Admission admission = new Admission();
     private final Set<Admitted> admitted = ConcurrentHashMap.newKeySet();
     private volatile CompletableFuture<?> lastCheck = CompletableFuture.completedFuture(null);
+    private volatile Reply reply;
     private boolean hasEnded;
 
-    private Exchange(ServerWebExchange web) {
+    private Exchange(ServerWebExchange web, GatewayRefusalHook hook) {
+        this.hook = hook;
         request = web.getRequest();
         response = web.getResponse();
     }
 
-    static Mono<Void> filter(ServerWebExchange web, WebFilterChain chain) {
-        Exchange exchange = new Exchange(web);
-        return chain.filter(web)
+    /** The hook may be null. */
+    static Mono<Void> filter(ServerWebExchange web, WebFilterChain chain, GatewayRefusalHook hook) {
+        Exchange exchange = new Exchange(web, hook);
+        return chain.filter(hook == null ? web : web.mutate().response(exchange.new ReplyingResponse()).build())
                 .doOnSuccess(none -> exchange.end(exchange.response.getStatusCode(), false))
                 .doOnError(error -> exchange.end(error instanceof ErrorResponse known
                         ? known.getStatusCode() : HttpStatus.INTERNAL_SERVER_ERROR, false))
@@ -67,10 +74,12 @@ final class Exchange {
         }
         CompletableFuture<Optional<Refusal>> check = gate.check(read(), identity, route, admission);
         lastCheck = check;
-        return Mono.fromFuture(check, true).publishOn(eventLoop()).map(refusal -> {
+        Mono<Optional<Refusal>> verdict = Mono.fromFuture(check, true)
+                .delayUntil(refusal -> refusal.map(one -> askHook(gate, one)).orElseGet(Mono::empty));
+        return verdict.publishOn(eventLoop()).map(refusal -> {
             if (refusal.isEmpty()) {
                 admitted.add(new Admitted(identity, route));
-            } else if (refusal.get().status() != HttpStatus.TOO_MANY_REQUESTS.value()) {
+            } else if (reply == null && refusal.get().status() != HttpStatus.TOO_MANY_REQUESTS.value()) {
                 // The filter has one status for all refusals.
                 response.beforeCommit(() -> Mono.fromRunnable(() -> response.setRawStatusCode(refusal.get().status())));
             }
@@ -78,6 +87,18 @@ final class Exchange {
             headers.keySet().forEach(response.getHeaders()::remove); // Those of an earlier check.
             return new Response(refusal.isEmpty(), headers);
         });
+    }
+
+    /** Keeps the hook's reply, if it gives one. It never fails. */
+    private Mono<Void> askHook(Gate gate, Refusal refusal) {
+        Optional<Decision> decision = refusal.decisionForHook();
+        if (hook == null || decision.isEmpty()) {
+            return Mono.empty();
+        }
+        return Mono.defer(() -> hook.onRefusal(decision.get(), request)).subscribeOn(eventLoop()).doOnNext(own -> {
+            reply = own;
+            admission.noteReplaced(refusal);
+        }).doOnError(gate::warnOfHook).onErrorComplete().then();
     }
 
     /** A caller may hang up during a check, which then still takes its slots. Before an answer there is no outcome. */
@@ -107,5 +128,24 @@ final class Exchange {
         String path = request.getPath().value();
         return new Incoming(request.getMethod().name(), path, path, request.getPath().contextPath().value(), "",
                 Objects.toString(request.getURI().getRawQuery(), ""), request.getHeaders(), peer, receivedHeaders);
+    }
+
+    /** The gateway's filter ends a refusal without a body. The hook's reply is sent at that moment. */
+    private final class ReplyingResponse extends ServerHttpResponseDecorator {
+        ReplyingResponse() {
+            super(response);
+        }
+
+        @Override
+        public Mono<Void> setComplete() {
+            if (reply == null || isCommitted()) {
+                return super.setComplete();
+            }
+            byte[] body = reply.body();
+            setRawStatusCode(reply.status());
+            reply.headers().forEach(getHeaders()::set);
+            getHeaders().setContentLength(body.length);
+            return writeWith(Mono.just(bufferFactory().wrap(body)));
+        }
     }
 }

@@ -3,6 +3,7 @@ package headroom.gateway;
 import headroom.HeadroomClient;
 import headroom.spring.ClientAutoConfiguration;
 import headroom.spring.HeadroomProperties;
+import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
@@ -43,7 +44,8 @@ public class HeadroomGatewayAutoConfiguration {
     }
 
     @Bean
-    WebFilter headroomExchangeFilter() {
-        return Exchange::filter;
+    WebFilter headroomExchangeFilter(ObjectProvider<GatewayRefusalHook> hooks) {
+        GatewayRefusalHook hook = hooks.getIfAvailable();
+        return (web, chain) -> Exchange.filter(web, chain, hook);
     }
 }

@@ -23,10 +23,16 @@ public final class Admission {
 
     private final List<Check> checks = new ArrayList<>();
     private final List<Lease> leases = new CopyOnWriteArrayList<>();
+    private Refusal replaced;
 
     /** One set for all checks. */
     public synchronized Map<String, String> headers() {
         return headersOf(checks);
+    }
+
+    /** Notes that a hook answers the refusal. Its status is not the application's, so the usual one is the outcome. */
+    public synchronized void noteReplaced(Refusal refusal) {
+        replaced = refusal;
     }
 
     /** Frees the slots, and blocks as {@link Lease#close} does. */
@@ -38,7 +44,8 @@ public final class Admission {
      * Begins to free the slots, to report the outcome, and to ask for the refunds by outcome, each once. The future
      * waits a moment for the latter two, and never fails.
      */
-    public synchronized CompletableFuture<Void> end(int status, boolean hasHungUp) {
+    public synchronized CompletableFuture<Void> end(int sentStatus, boolean hasHungUp) {
+        int status = replaced == null ? sentStatus : replaced.status();
         List<CompletableFuture<?>> calls = new ArrayList<>();
         // Hanging up makes handlers fail. It must not open a breaker, nor escape a penalty.
         if (!hasHungUp || status < 500) {

@@ -50,6 +50,11 @@ public final class Gate {
         }).thenCompose(check -> conclude(check, admission)).exceptionally(error -> Optional.of(refusalOf(error)));
     }
 
+    /** Logs the failure of the application's hook for refusals. */
+    public void warnOfHook(Throwable failure) {
+        warnings.warn("onRefusal has failed", failure);
+    }
+
     /** A check that names no limits leaves out those that an earlier one has named. A peek tells which are left. */
     private CompletableFuture<Check> ask(Request question, Route route, Admission admission) {
         Request request = question.cost(route.cost()).limits(route.limits());

@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.US_ASCII;
 
 import headroom.Decision;
 import java.util.Map;
+import java.util.Optional;
 
 /** The answer to a request that is not admitted: an RFC 9457 problem. Its message is the problem's detail. */
 @SuppressWarnings("serial") // It never leaves the gate as an exception.
@@ -16,18 +17,18 @@ public final class Refusal extends RuntimeException {
     private final int status;
     private final String moreJson;
     private final Map<String, String> headers;
-    private final boolean isByRule;
+    private final Decision decision;
 
     private Refusal(int status, String detail, String moreJson, Map<String, String> headers) {
-        this(status, detail, moreJson, headers, false);
+        this(status, detail, moreJson, headers, null);
     }
 
-    private Refusal(int status, String detail, String moreJson, Map<String, String> headers, boolean isByRule) {
+    private Refusal(int status, String detail, String moreJson, Map<String, String> headers, Decision decision) {
         super(detail, null, false, false);
         this.status = status;
         this.moreJson = moreJson;
         this.headers = headers;
-        this.isByRule = isByRule;
+        this.decision = decision;
     }
 
     static Refusal invalid(String detail) {
@@ -50,9 +51,9 @@ public final class Refusal extends RuntimeException {
             more += member("reason", Bytes.lower(decision.reason().name()));
         }
         return switch (decision.reason()) {
-            case RULE -> new Refusal(403, "denied by the rule " + name, more, headers, !decision.degraded());
-            case FULL -> new Refusal(429, "the rate limiter has no room for this request", more, headers);
-            default -> new Refusal(429, "over the limit " + name, more, headers);
+            case RULE -> new Refusal(403, "denied by the rule " + name, more, headers, decision);
+            case FULL -> new Refusal(429, "the rate limiter has no room for this request", more, headers, decision);
+            default -> new Refusal(429, "over the limit " + name, more, headers, decision);
         };
     }
 
@@ -62,7 +63,21 @@ public final class Refusal extends RuntimeException {
 
     /** Whether it is by a deny rule, or by a require_limit rule that found no limit. A node does not tell which. */
     public boolean isByRule() {
-        return isByRule;
+        return decision != null && decision.reason() == Decision.Reason.RULE && !decision.degraded();
+    }
+
+    /** Present if the application's hook may answer. An outage or a full node must not tell a customer to pay. */
+    public Optional<Decision> decisionForHook() {
+        return Optional.ofNullable(decision).filter(one -> !one.degraded() && one.reason() != Decision.Reason.FULL);
+    }
+
+    public Reply usualReply() {
+        return withHeaders(Reply.of(status, CONTENT_TYPE, body()));
+    }
+
+    /** Adds the rate limit headers that the reply lacks. */
+    public Reply withHeaders(Reply reply) {
+        return reply.withDefaults(headers);
     }
 
     public Map<String, String> headers() {

@@ -1,9 +1,11 @@
 package headroom.servlet;
 
+import headroom.Decision;
 import headroom.http.Admission;
 import headroom.http.Gate;
 import headroom.http.Incoming;
 import headroom.http.Refusal;
+import headroom.http.Reply;
 import headroom.http.Route;
 import jakarta.servlet.AsyncEvent;
 import jakarta.servlet.AsyncListener;
@@ -20,6 +22,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
+import java.util.function.Function;
 import java.util.function.IntFunction;
 
 /**
@@ -33,6 +36,8 @@ public final class Exchange {
     private final HttpServletResponse response;
     private final WatchedResponse watched;
     private IntFunction<Refusal> deferredCheck;
+    /** Calls the hook that belongs to the latest check. */
+    private Function<Decision, Reply> askHook;
     private volatile boolean isInFilter;
     private volatile boolean isListening;
     private volatile boolean isRefused;
@@ -69,9 +74,18 @@ public final class Exchange {
      * Checks the request and waits out its delay. Returns null if it is admitted.
      *
      * @param mount see {@link Incoming#mount}
+     * @param hook is called only if the refusal is then sent
      */
     public Refusal check(Gate gate, HttpServletRequest request, String mount, Map<String, String> identity,
-            Route route) {
+            Route route, RefusalHook hook) {
+        askHook = decision -> {
+            try {
+                return hook.onRefusal(decision, request);
+            } catch (Exception failure) {
+                gate.warnOfHook(failure);
+                return null;
+            }
+        };
         Refusal refusal = gate.check(read(request, mount), identity, route, admission).join().orElse(null);
         if (refusal == null) {
             admission.headers().forEach(response::setHeader);
@@ -184,14 +198,24 @@ public final class Exchange {
         }
     }
 
-    private static void write(Refusal refusal, HttpServletResponse response) throws IOException {
-        byte[] body = refusal.body();
-        response.setStatus(refusal.status());
-        refusal.headers().forEach(response::setHeader);
-        response.setContentType(Refusal.CONTENT_TYPE);
-        response.setContentLength(body.length);
-        response.getOutputStream().write(body);
-        response.flushBuffer();
+    private void write(Refusal refusal, HttpServletResponse answer) throws IOException {
+        Reply reply = replyTo(refusal);
+        byte[] body = reply.body();
+        answer.setStatus(reply.status());
+        answer.setContentType(reply.headers().get("Content-Type"));
+        reply.headers().forEach(answer::setHeader);
+        answer.setContentLength(body.length);
+        answer.getOutputStream().write(body);
+        answer.flushBuffer();
+    }
+
+    private Reply replyTo(Refusal refusal) {
+        Reply own = refusal.decisionForHook().map(askHook).orElse(null);
+        if (own == null) {
+            return refusal.usualReply();
+        }
+        admission.noteReplaced(refusal);
+        return refusal.withHeaders(own);
     }
 
     /**

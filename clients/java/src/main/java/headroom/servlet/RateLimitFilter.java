@@ -2,6 +2,7 @@ package headroom.servlet;
 
 import headroom.HeadroomClient;
 import headroom.http.Gate;
+import headroom.http.Refusal;
 import headroom.http.Route;
 import headroom.http.Settings;
 import jakarta.servlet.Filter;
@@ -13,6 +14,7 @@ import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.util.Map;
+import java.util.Objects;
 import java.util.UUID;
 
 /**
@@ -23,6 +25,7 @@ public final class RateLimitFilter implements Filter {
     private final String visitedAttribute = RateLimitFilter.class.getName() + "." + UUID.randomUUID();
     private final Gate gate;
     private final Identity identity;
+    private volatile RefusalHook hook = (decision, request) -> null;
 
     public RateLimitFilter(HeadroomClient client) {
         this(client, new Settings());
@@ -35,6 +38,12 @@ public final class RateLimitFilter implements Filter {
     public RateLimitFilter(HeadroomClient client, Settings settings, Identity identity) {
         this.gate = new Gate(client, settings);
         this.identity = identity;
+    }
+
+    /** Sets the hook that makes the response to a denial, and returns this filter. */
+    public RateLimitFilter onRefusal(RefusalHook hook) {
+        this.hook = Objects.requireNonNull(hook);
+        return this;
     }
 
     @Override
@@ -54,6 +63,7 @@ public final class RateLimitFilter implements Filter {
             return !exchange.isRefused();
         }
         request.setAttribute(visitedAttribute, true);
-        return exchange.enforce(exchange.check(gate, request, "", identity.of(request), Route.UNDECLARED), response);
+        Refusal refusal = exchange.check(gate, request, "", identity.of(request), Route.UNDECLARED, hook);
+        return exchange.enforce(refusal, response);
     }
 }

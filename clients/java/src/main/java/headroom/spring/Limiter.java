@@ -6,6 +6,7 @@ import headroom.http.Refusal;
 import headroom.http.Route;
 import headroom.servlet.Exchange;
 import headroom.servlet.Identity;
+import headroom.servlet.RefusalHook;
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
 import jakarta.servlet.FilterChain;
@@ -48,17 +49,20 @@ final class Limiter {
     private final boolean namesUser;
     private final SingletonSupplier<Plans> plans;
     private final SingletonSupplier<Identity> identity;
+    private final RefusalHook hook;
     private final LayoutWarning answeredEarly = new LayoutWarning("a filter has served a request before its check, so "
             + "a limit can replace the answer but not prevent the work; name such limits in headroom.address-limits");
 
     /** The beans are looked up when they are first needed, since they may depend on those that depend on this. */
     Limiter(Gate gate, String mount, boolean namesUser, ObjectProvider<Plans> plans,
-            ObjectProvider<Identity> identity) {
+            ObjectProvider<Identity> identity, ObjectProvider<RefusalHook> hooks) {
         this.gate = gate;
         this.mount = mount;
         this.namesUser = namesUser;
         this.plans = SingletonSupplier.of(() -> plans.getIfAvailable(() -> user -> null));
         this.identity = SingletonSupplier.of(() -> identity.getIfAvailable(() -> request -> Map.of()));
+        var bean = SingletonSupplier.of(() -> hooks.getIfAvailable(() -> (decision, request) -> null));
+        this.hook = (decision, request) -> bean.obtain().onRefusal(decision, request);
     }
 
     void firstFilter(ServletRequest servletRequest, ServletResponse servletResponse, FilterChain chain)
@@ -81,7 +85,7 @@ final class Limiter {
             HttpServletRequest request = (HttpServletRequest) servletRequest;
             Exchange.filter(request, (HttpServletResponse) servletResponse, (same, response) -> {
                 Exchange exchange = Exchange.of(request);
-                Refusal refusal = exchange.check(addressGate, request, "", Map.of(), Route.UNDECLARED);
+                Refusal refusal = exchange.check(addressGate, request, "", Map.of(), Route.UNDECLARED, hook);
                 if (refusal != null && refusal.isByRule()) {
                     request.setAttribute(OPEN_RULE, true);
                     chain.doFilter(request, response);
@@ -161,7 +165,7 @@ final class Limiter {
     }
 
     private Refusal check(HttpServletRequest request, Map<String, String> attributes, Route route) {
-        return Exchange.of(request).check(gate, request, isForSpring(request) ? mount : "", attributes, route);
+        return Exchange.of(request).check(gate, request, isForSpring(request) ? mount : "", attributes, route, hook);
     }
 
     /** The application's beans may fail on a request that has not passed authentication. It keeps its own answer. */

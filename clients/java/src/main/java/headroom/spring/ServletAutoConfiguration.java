@@ -5,6 +5,7 @@ import headroom.Warnings;
 import headroom.http.Gate;
 import headroom.http.Settings;
 import headroom.servlet.Identity;
+import headroom.servlet.RefusalHook;
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
 import org.springframework.beans.factory.ListableBeanFactory;
@@ -31,13 +32,14 @@ import org.springframework.web.servlet.handler.MappedInterceptor;
 public class ServletAutoConfiguration {
     @Bean
     Limiter headroomLimiter(HeadroomClient client, HeadroomProperties properties, Environment environment,
-            ObjectProvider<Plans> plans, ObjectProvider<Identity> identity, ObjectProvider<ServerProperties> server) {
+            ObjectProvider<Plans> plans, ObjectProvider<Identity> identity, ObjectProvider<RefusalHook> hook,
+            ObjectProvider<ServerProperties> server) {
         if (properties.trustedProxies() != null || properties.attributes().containsKey("ip")) {
             server.ifAvailable(settings -> warnOfContainerProxies(settings, environment));
         }
         String mount = environment.getProperty("spring.mvc.servlet.path", "").replaceAll("/+$", "");
         return new Limiter(new Gate(client, properties.settings()), mount,
-                !properties.attributes().containsKey("user"), plans, identity);
+                !properties.attributes().containsKey("user"), plans, identity, hook);
     }
 
     @Bean
