@@ -254,9 +254,9 @@ static bool is_same_side(const struct hr_loose_peers *peers, uint32_t steady, ui
     return some != 0 || hash == peers->side_hash || hash == hash_side(peers, peers->in_contact & steady);
 }
 
-/* True if each region in contact has a node that sees the same side. Otherwise sides overlap, and their weights would
- * add up to more than the whole. */
-static bool is_side_agreed(const struct hr_loose_peers *peers, const struct hr_cap_standing *standing)
+/* A side is the regions that report the same contacts. The contacts alone may overlap, so that their weights would add
+ * up to more than the whole. Returns the regions none of whose nodes reports those of this node. */
+static uint32_t with_other_contacts(const struct hr_loose_peers *peers, const struct hr_cap_standing *standing)
 {
     uint32_t heard = 0, agreed = 0;
     for (uint32_t member = 0; member < peers->members->count; member++) {
@@ -265,7 +265,7 @@ static bool is_side_agreed(const struct hr_loose_peers *peers, const struct hr_c
         heard |= bit;
         agreed |= bit != 0 && is_same_side(peers, standing->steady, peer->side) ? bit : 0;
     }
-    return (peers->in_contact & heard & ~agreed) == 0;
+    return heard & ~agreed;
 }
 
 void hr_loose_peers_tick(struct hr_loose_peers *peers, const struct hr_cap_standing *standing, hr_ns now)
@@ -284,9 +284,8 @@ void hr_loose_peers_tick(struct hr_loose_peers *peers, const struct hr_cap_stand
     }
     peers->in_contact &= (uint8_t) ~(standing->lost & ~peers->running); /* the wait after a start is not for these */
     peers->side_hash = hash_side(peers, peers->in_contact & weighted);
-    struct hr_usage_side side = {.regions =
-                                     (uint8_t)(is_side_agreed(peers, standing) ? peers->in_contact & ~peers->stopped
-                                                                               : 1U << peers->config.self)};
+    const uint32_t left_out = peers->stopped | with_other_contacts(peers, standing);
+    struct hr_usage_side side = {.regions = (uint8_t)(peers->in_contact & ~left_out)};
     for (uint32_t region = 0; region < peers->config.count; region++) {
         if ((side.regions >> region & 1) != 0) {
             side.weight += standing->weights[region];

@@ -134,7 +134,7 @@ static void a_region_has_stopped_when_all_its_owners_have_said_so(void **state)
     assert_int_equal(peers.side.silent_weight, 2);
 }
 
-static void regions_that_disagree_count_alone(void **state)
+static void a_side_is_the_regions_that_report_the_same_contacts(void **state)
 {
     (void)state;
     start();
@@ -142,6 +142,11 @@ static void regions_that_disagree_count_alone(void **state)
     run_ms(200);
     assert_int_equal(peers.side.weight, 7);
     nodes[EU_1].disagrees = true;
+    run_ms(200);
+    assert_int_equal(peers.side.regions, 1 << AP | 1 << US);
+    assert_int_equal(peers.side.weight, 5);
+    assert_int_equal(peers.side.silent_weight, 2);
+    nodes[US_1].disagrees = true;
     run_ms(200);
     assert_int_equal(peers.side.weight, 1);
 }
@@ -158,7 +163,7 @@ static void a_weight_that_some_nodes_have_switched_to_is_no_partition(void **sta
         assert_int_equal(peers.side.silent_weight, 0);
         nodes[EU_1].disagrees = nodes[EU_2].disagrees = -peers.tags.of[AP];
         run_ms(200);
-        assert_int_equal(peers.side.weight, 1);
+        assert_int_equal(peers.side.silent, 1 << EU);
     }
 }
 
@@ -244,7 +249,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(two_seconds_without_two_way_contact_are_a_partition),
         cmocka_unit_test(a_region_has_stopped_when_all_its_owners_have_said_so),
-        cmocka_unit_test(regions_that_disagree_count_alone),
+        cmocka_unit_test(a_side_is_the_regions_that_report_the_same_contacts),
         cmocka_unit_test(a_weight_that_some_nodes_have_switched_to_is_no_partition),
         cmocka_unit_test(a_failover_is_no_partition_but_a_missing_owner_becomes_one),
         cmocka_unit_test(a_restarted_owner_gets_a_resync),
