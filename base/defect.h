@@ -76,6 +76,7 @@
     X(NEVER_REFUTES, "never-refutes", "a node does not refute a report of its death")                        \
     X(USAGE_TWICE, "usage-twice", "a loose cap books another region's usage twice")                          \
     X(USAGE_ECHOED, "usage-echoed", "a region reports imported usage as its own")                            \
+    X(NO_RELAY, "no-relay", "no packet takes a detour around a dead link")                                   \
     X(USAGE_LOST, "usage-lost", "a handover drops unreported usage")                                         \
     X(OBSERVED_SHARES, "observed-shares", "on_partition: observed presumes as share does")                   \
     X(OBSERVED_WHOLE, "observed-whole", "on_partition: observed presumes nothing")                           \

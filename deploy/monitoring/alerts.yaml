@@ -100,6 +100,16 @@ groups:
         annotations:
           summary: "{{ $labels.region }} hears no node of {{ $labels.peer_region }}."
           runbook: docs/operate/troubleshooting.md#a-region-is-silent
+      - alert: HeadroomLinkDown
+        expr: |
+          max by (job, region, peer_region) (
+            headroom_link_down * on (job, instance) group_left (region) headroom_node_info
+          ) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The link between {{ $labels.region }} and {{ $labels.peer_region }} is down. A third region carries its packets."
+          runbook: docs/operate/runbook/regions.md#a-link-is-down
       - alert: HeadroomGlobalLimitsStale
         expr: |
           max by (job, region, peer_region) (

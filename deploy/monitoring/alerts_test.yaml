@@ -276,6 +276,25 @@ tests:
               runbook: docs/operate/troubleshooting.md#a-region-is-silent
       - {alertname: HeadroomRegionSilent, eval_time: 22m, exp_alerts: []}
 
+  - name: a link is down one way, for one node
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x20'}
+      - {series: 'headroom_node_info{job="h", instance="b", region="eu"}', values: '1x20'}
+      - {series: 'headroom_link_down{job="h", instance="a", peer_region="us", direction="inbound"}', values: '0x5 1x9 0x4'}
+      - {series: 'headroom_link_down{job="h", instance="a", peer_region="us", direction="outbound"}', values: '0x20'}
+      - {series: 'headroom_link_down{job="h", instance="b", peer_region="us", direction="inbound"}', values: '0x20'}
+    alert_rule_test:
+      - {alertname: HeadroomLinkDown, eval_time: 7m, exp_alerts: []}
+      - alertname: HeadroomLinkDown
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, region: eu, peer_region: us}
+            exp_annotations:
+              summary: "The link between eu and us is down. A third region carries its packets."
+              runbook: docs/operate/runbook/regions.md#a-link-is-down
+      - {alertname: HeadroomLinkDown, eval_time: 17m, exp_alerts: []}
+
   - name: usage reports stop
     interval: 1m
     input_series:

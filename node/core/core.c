@@ -189,6 +189,11 @@ struct hr_swim *hr_core_swim(struct hr_core *core)
     return core->swim;
 }
 
+const struct hr_detours *hr_core_detours(const struct hr_core *first)
+{
+    return first->detours;
+}
+
 const struct hr_ownership *hr_core_ownership(const struct hr_core *core)
 {
     return core->ownership;

@@ -24,6 +24,7 @@
 #include "base/span.h"
 #include "base/units.h"
 #include "gossip/message/auth_keys.h"
+#include "gossip/message/detour.h"
 #include "gossip/message/envelope.h"
 #include "gossip/swim/member.h"
 #include "gossip/swim/swim.h"
@@ -106,7 +107,7 @@ bool hr_core_is_quiet(const struct hr_core *core, struct hr_now now);
 bool hr_core_next_answer(struct hr_core *core, struct hr_now now, struct hr_packer *out, struct hr_call *ret_call);
 
 /* Handles one sealed packet. An invalid packet is counted and dropped. Returns the sender's member index, or
- * HR_MEMBER_NONE if the sender is unknown or the packet was refused. */
+ * HR_MEMBER_NONE if the sender is unknown or the packet was refused. After a detour, the sender is the relay. */
 uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_now now);
 
 struct hr_packet {
@@ -282,6 +283,7 @@ HR_MUST enum hr_err hr_core_remove_region(struct hr_core *core, struct hr_span r
 struct hr_shard *hr_core_shard(struct hr_core *core);
 const struct hr_members *hr_core_members(const struct hr_core *core);
 struct hr_swim *hr_core_swim(struct hr_core *core);
+const struct hr_detours *hr_core_detours(const struct hr_core *first);
 const struct hr_ownership *hr_core_ownership(const struct hr_core *core);
 const struct hr_router *hr_core_router(const struct hr_core *core);
 const struct hr_holds *hr_core_holds(const struct hr_core *core);

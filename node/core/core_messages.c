@@ -90,6 +90,29 @@ static void receive_table(struct hr_core *core, const struct hr_opened *message,
     hr_core_note_overrides(core);
 }
 
+static void receive_from_worker(struct hr_core *core, const struct hr_opened *message, struct hr_now now)
+{
+    if (message->kind == HR_PEER_MESSAGE_NUDGE) {
+        core->is_nudged = true;
+    } else if (message->kind == HR_PEER_MESSAGE_CROSS_SHARD) {
+        hr_core_run_cross_shard(core, (uint32_t)(message->from - core->node), message->body, now);
+    } else {
+        hr_cross_shard_take_answers(&core->cross_shard, message->body);
+    }
+}
+
+/* The messages with which nodes compare their limits and run-time changes. */
+static void receive_comparison(struct hr_core *core, const struct hr_opened *message, uint32_t member, hr_ns now)
+{
+    if (message->kind == HR_PEER_MESSAGE_RELOAD) {
+        hr_reload_barrier_receive(&core->reload_barrier, core->members, &core->outbox, member, message->body);
+    } else if (message->kind == HR_PEER_MESSAGE_PLACEMENT) {
+        hr_placement_check_receive(core, member, message->body, now);
+    } else {
+        hr_catch_up_receive(core, member, message->body);
+    }
+}
+
 /* The handler of each kind in gossip/message/kinds.h. There is no default, so a missing kind does not compile. `member`
  * is the sender's index, if it is another member. */
 static void dispatch(struct hr_core *core, const struct hr_opened *message, uint32_t member, struct hr_now now)
@@ -126,13 +149,9 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
         receive_hot(core, from, body, now);
         break;
     case HR_PEER_MESSAGE_NUDGE:
-        core->is_nudged = true;
-        break;
     case HR_PEER_MESSAGE_CROSS_SHARD:
-        hr_core_run_cross_shard(core, (uint32_t)(from - core->node), body, now);
-        break;
     case HR_PEER_MESSAGE_CROSS_SHARD_DONE:
-        hr_cross_shard_take_answers(&core->cross_shard, body);
+        receive_from_worker(core, message, now);
         break;
     case HR_PEER_MESSAGE_CAPS:
     case HR_PEER_MESSAGE_USAGE:
@@ -148,13 +167,9 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
         hr_signal_exchange_receive(&core->signals, from, body, now.steady);
         break;
     case HR_PEER_MESSAGE_RELOAD:
-        hr_reload_barrier_receive(&core->reload_barrier, core->members, &core->outbox, member, body);
-        break;
     case HR_PEER_MESSAGE_PLACEMENT:
-        hr_placement_check_receive(core, member, body, now.steady);
-        break;
     case HR_PEER_MESSAGE_CATCH_UP:
-        hr_catch_up_receive(core, member, body);
+        receive_comparison(core, message, member, now.steady);
         break;
     case HR_PEER_MESSAGE_BACKUP:
         hr_backup_receive(core, from, body, now);
@@ -163,6 +178,8 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
     case HR_PEER_MESSAGE_UNUSED:
     case HR_PEER_MESSAGE_SEARCH:
         pass_to_driver(core, message, now);
+        break;
+    case HR_PEER_MESSAGE_DETOUR: /* hr_core_receive has unwrapped it, and no detour carries another */
         break;
     }
 }
@@ -193,6 +210,20 @@ uint32_t hr_core_worker_for(const struct hr_core *core, struct hr_span packet, b
     return !*ret_is_node_wide && to - core->node < core->slice.count ? (uint32_t)(to - core->node) : 0;
 }
 
+/* The packet that a detour brings is checked like any other, but is no sign that its sender's own link works. */
+static void receive_detour(struct hr_core *core, uint32_t relay, struct hr_span body, struct hr_now now)
+{
+    const struct hr_span packet = hr_detours_receive(core->detours, relay, body, now.steady);
+    struct hr_opened message;
+    if (packet.bytes == 0 || hr_envelope_open(&core->envelope, packet, &message) != HR_REFUSED_NOT) {
+        return;
+    }
+    const uint32_t member = find_node(core, message.from);
+    if (may_send(core, member, hr_peer_message_info(message.kind)->senders)) {
+        dispatch(core, &message, member, now);
+    }
+}
+
 uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_now now)
 {
     struct hr_opened message;
@@ -209,7 +240,14 @@ uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_
     if (!may_send(core, member, info->senders)) {
         return member;
     }
-    dispatch(core, &message, member, now);
+    if (info->channel == HR_CHANNEL_GOSSIP && member != HR_MEMBER_NONE) {
+        hr_detours_heard(core->detours, member, &message, now.steady);
+    }
+    if (message.kind == HR_PEER_MESSAGE_DETOUR) {
+        receive_detour(core, member, message.body, now);
+    } else {
+        dispatch(core, &message, member, now);
+    }
     if (info->senders == HR_SENDERS_REGION) {
         hr_core_run_local(core, now);
     }
@@ -290,6 +328,8 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
                 core->has_sent_work |=
                     message.kind == HR_PEER_MESSAGE_STREAM ||
                     (info->receiver == HR_RECEIVER_WORKER && message.kind != HR_PEER_MESSAGE_SIGNALS);
+            } else if (core->detours != NULL && ret_packet->member != HR_MEMBER_NONE) {
+                hr_detours_sent(core->detours, ret_packet->member, ret_packet->bytes, now.steady);
             }
             return true;
         }

@@ -119,6 +119,7 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
         hr_swim_tick(core->swim, now.steady);
     }
     hr_core_note_members(core, now.steady);
+    hr_detours_tick(core->detours, now.steady);
     hr_replicated_map_tick(&core->replicated_map, core->members, &core->outbox, now.steady);
     const struct hr_now table_time = {now.steady, hr_core_expiry_time(core, now)};
     hr_table_exchange_tick(&core->list_exchange, core->members, table_time);

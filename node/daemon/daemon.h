@@ -21,7 +21,7 @@
 #define HR_RELAYED_MAX 8 /* calls of one worker */
 #define HR_RELAY_NS_MAX (4 * HR_NS_PER_S)
 #define HR_RELAY_HEAD_BYTES 17U
-#define HR_RELAY_PAYLOAD_BYTES_MAX (HR_PEER_MESSAGE_BYTES_MAX - HR_RELAY_HEAD_BYTES)
+#define HR_RELAY_PAYLOAD_BYTES_MAX (HR_DETOUR_BODY_BYTES_MAX - HR_RELAY_HEAD_BYTES)
 
 struct hr_relay_message {
     bool is_answer;

@@ -233,6 +233,14 @@ static void put_staleness(struct hr_metrics_writer *writer, struct hr_span regio
     }
 }
 
+static void put_link(struct hr_metrics_writer *writer, struct hr_span region, struct hr_span direction, bool is_down)
+{
+    hr_metrics_begin(writer, "headroom_link_down");
+    hr_metrics_label(writer, "peer_region", region);
+    hr_metrics_label(writer, "direction", direction);
+    hr_metrics_value(writer, is_down);
+}
+
 static void put_regions(struct hr_metrics_writer *writer, const struct hr_metrics_region *regions, uint32_t count)
 {
     hr_metrics_family(writer, "headroom_region_word_age_seconds",
@@ -251,6 +259,12 @@ static void put_regions(struct hr_metrics_writer *writer, const struct hr_metric
             hr_metrics_labelled(writer, "headroom_region_live_nodes", "peer_region", regions[i].name,
                                 regions[i].live_nodes);
         }
+    }
+    hr_metrics_family(writer, "headroom_link_down",
+                      "1 while packets from or to another region have to go through a third.");
+    for (uint32_t i = 0; i < count; i++) {
+        put_link(writer, regions[i].name, HR_SPAN("inbound"), regions[i].is_inbound_down);
+        put_link(writer, regions[i].name, HR_SPAN("outbound"), regions[i].is_outbound_down);
     }
     hr_metrics_family(writer, "headroom_global_staleness_seconds",
                       "Age of the newest report from another region about global limits that are in use.");

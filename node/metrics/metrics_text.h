@@ -30,9 +30,10 @@ struct hr_metrics_region {
     struct hr_span name;
     bool is_expected; /* it has a weight, and was not declared lost */
     uint32_t live_nodes;
-    hr_ns contact_age_ns;                  /* since its last message about strict caps */
-    hr_ns strict_age_ns, loose_age_ns;     /* of its newest report, while such caps are in use */
-    hr_ns report_age_ns[HR_USAGE_CLASSES]; /* of the oldest report that waits for the link to it */
+    bool is_inbound_down, is_outbound_down; /* packets from it, or to it, take a detour */
+    hr_ns contact_age_ns;                   /* since its last message about strict caps */
+    hr_ns strict_age_ns, loose_age_ns;      /* of its newest report, while such caps are in use */
+    hr_ns report_age_ns[HR_USAGE_CLASSES];  /* of the oldest report that waits for the link to it */
 };
 
 /* One worker. */

@@ -174,7 +174,7 @@ static const struct hr_tls_context *tls_for(void *user)
 static bool is_bulk(const struct hr_worker *worker, const struct hr_packet *packet)
 {
     const struct hr_members *members = hr_core_members(worker->config.core);
-    return packet->kind == HR_PEER_MESSAGE_MARKS && packet->member < members->count &&
+    return hr_detour_carried_kind(packet->bytes) == HR_PEER_MESSAGE_MARKS && packet->member < members->count &&
            strcmp(members->all[packet->member].region, members->all[members->self].region) != 0;
 }
 

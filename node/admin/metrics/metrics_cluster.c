@@ -79,10 +79,13 @@ uint32_t hr_metrics_read_regions(const struct hr_control *control, hr_ns now,
         if (k == strict.self) {
             continue;
         }
+        const struct hr_dead_links links = hr_detours_dead_links(hr_core_detours(control->cores[0]), name, now);
         regions[count] = (struct hr_metrics_region){
             .name = name,
             .is_expected = has_weight(control->config, name) && (hr_cap_keeper_removed(caps) >> k & 1) == 0,
             .live_nodes = live_nodes_of(control, name).count,
+            .is_inbound_down = links.is_inbound_down,
+            .is_outbound_down = links.is_outbound_down,
             .contact_age_ns = strict.regions[k].contact_age_ns,
             .strict_age_ns = strict.hot > 0 ? strict.regions[k].contact_age_ns : -1, /* idle regions send nothing */
             .loose_age_ns = loose.is_active ? now - loose.heard_at[k] : -1,

@@ -43,6 +43,7 @@ KIND(usage_incomplete, "nodes.md#a-node-is-away");
 KIND(merge_waiting, "nodes.md#a-node-is-away");
 KIND(journal_stuck, "nodes.md#a-node-is-away");
 KIND(region_unreachable, "regions.md#a-region-is-unreachable");
+KIND(link_down, "regions.md#a-link-is-down");
 KIND(reports_late, "regions.md#reports-are-late");
 KIND(limits_refused, "limits.md#when-a-node-refuses-the-file");
 KIND(put_refused, "limits.md#change-a-limit-at-run-time");
@@ -300,6 +301,31 @@ static void check_regions(const struct hr_control *control, hr_ns now, struct pr
     }
 }
 
+static const char *dead_direction(struct hr_dead_links links)
+{
+    if (links.is_inbound_down && links.is_outbound_down) {
+        return "to and from";
+    }
+    return links.is_inbound_down ? "from" : "to";
+}
+
+static void check_links(const struct hr_control *control, hr_ns now, struct problems *problems)
+{
+    struct hr_metrics_region regions[HR_REGIONS_MAX];
+    const struct hr_core *first = control->cores[0];
+    const uint32_t count = hr_metrics_read_regions(control, now, regions);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct hr_span name = regions[i].name;
+        const struct hr_dead_links links = hr_detours_dead_links(hr_core_detours(first), name, now);
+        if (links.is_inbound_down || links.is_outbound_down) {
+            add(problems, &link_down,
+                "Repair the network, or open listen.gossip between the two regions: one more failure may split them.",
+                "Its link %s the region %.*s is down, so packets go through the region %s.", dead_direction(links),
+                (int)name.bytes, name.at, hr_core_members(first)->all[links.relay].region);
+        }
+    }
+}
+
 /* Reports also wait for a region that is out of reach, which is a problem of its own. */
 static void check_reports(const struct hr_core *first, struct problems *problems)
 {
@@ -470,6 +496,7 @@ void hr_pack_problems(const struct hr_control *control, struct hr_now now, struc
     if (hr_core_wait_reason(control->cores[0]) != HR_WAIT_REFUSED) { /* else the other regions are not to blame */
         check_regions(control, now.steady, &problems);
     }
+    check_links(control, now.steady, &problems);
     check_reports(control->cores[0], &problems);
     check_files(control, &problems);
     check_agreement(control->cores[0], &problems);

@@ -3,7 +3,7 @@
 
 static uint64_t sum_refused(const struct hr_core *first)
 {
-    uint64_t refused = 0;
+    uint64_t refused = hr_detours_counts(hr_core_detours(first)).refused;
     for (int reason = HR_REFUSED_NOT + 1; reason < HR_REFUSALS; reason++) {
         refused += hr_core_refused(first, (enum hr_refusal)reason);
     }
@@ -66,6 +66,7 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
     sum_counts(cores, core_count, &router, &holds);
     const struct hr_core_journals journals = hr_core_journals(cores[0], now.steady);
     const struct hr_hot_counts hot = sum_hot(cores, core_count);
+    const struct hr_detour_counts detours = hr_detours_counts(hr_core_detours(cores[0]));
     struct hr_map map = hr_map_begin(out);
     hr_map_add_flag(&map, "has_lease", ownership.has_lease);
     hr_map_add_number(&map, "charter", ownership.version);
@@ -104,4 +105,6 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
     hr_map_add_number(&map, "packets_dropped", traffic.dropped);
     hr_map_add_number(&map, "clock_off_s", hr_clock_off_s(hr_ownership_clock_doubt(hr_core_ownership(cores[0]))));
     hr_map_add_number(&map, "packets_refused", sum_refused(cores[0]));
+    hr_map_add_number(&map, "packets_detoured", detours.copied);
+    hr_map_add_number(&map, "packets_forwarded", detours.forwarded);
 }
