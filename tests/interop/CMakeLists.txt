@@ -38,5 +38,6 @@ add_cases(caddy gateways # without its cases that wait for timeouts
           Caddy.test_authentication_after_the_check_holds Caddy.test_missing_token)
 add_cases(nginx_case gateways Nginx.test_limit)
 add_cases(refusals_case refusals Nginx)
+add_cases(ext_authz_case ext_authz Istio.test_limit EnvoyGateway.test_limit)
 add_cases(envoy_case envoy Envoy.test_two_regions)
 add_cases(dashboard_case dashboard Dashboard.test_one_node_shows_its_whole_region)

@@ -172,16 +172,21 @@ def node_with_failing_disk(build, folder):
         yield node
 
 
-def with_tls(name, text):
-    """A recipe with the diff, if any, that the manual prints under its name."""
+def changes_of(diff):
+    """A diff of the manual, as each old text with its new one."""
     def side(hunk, other):
         return "".join(line[1:] for line in hunk.splitlines(keepends=True) if line[0] != other)
 
+    return {side(hunk, "+"): side(hunk, "-") for hunk in diff.split("@@\n")}
+
+
+def with_tls(name, text):
+    """A recipe with the diff, if any, that the manual prints under its name."""
     manual = (DOCS / "guides/gateways.md").read_text() + (DOCS / "reference/envoy-and-redis.md").read_text()
     for diff in re.findall(rf"`{re.escape(name)}`[^\n]*:\n\n```diff\n(.*?)```", manual, re.DOTALL):
-        for hunk in diff.split("@@\n"):
-            assert text.count(side(hunk, "+")) == 1, f"{name} does not fit the manual's\n{hunk}"
-            text = text.replace(side(hunk, "+"), side(hunk, "-"))
+        for old, new in changes_of(diff).items():
+            assert text.count(old) == 1, f"{name} does not fit the manual's\n{old}"
+            text = text.replace(old, new)
     return text
 
 

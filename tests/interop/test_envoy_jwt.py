@@ -22,7 +22,9 @@ limits:
   - {name: per-user, key: [user], rate: 2/d, overrides: [{when: {plan: pro}, rate: 100/d}]}
   - {name: per-order, key: [user, order], rate: 1/d}
   - {name: closed, when: {path: /closed}, rate: 1/d}
+  - {name: credits, when: {path: /credits}, quota: 1/lifetime}
 """
+REFUSALS = "api: {refusals: {credits: {status: 402, content_type: text/plain, body: no credits}}}\n"
 
 
 def encoded(data):
@@ -50,7 +52,7 @@ class Claims(unittest.TestCase):
         upstream = cls.enterClassContext(gateway.Upstream())
         upstream.RequestHandlerClass = Echo
         program = programs.pypi(BUILD, "envoy", gateway.HERE / "envoy.txt") / "envoy"
-        region = cls.enterClassContext(gateway.Region(BUILD, cls.folder, LIMITS, NATIVE, size=1)).start()
+        region = cls.enterClassContext(gateway.Region(BUILD, cls.folder, LIMITS, NATIVE + REFUSALS, size=1)).start()
         sites = Sites(program, cls.folder, upstream, cls.enterClassContext(contextlib.ExitStack()))
         cls.envoy = sites.start("jwt", "envoy-jwt.yaml", region, region.nodes, {"/etc/headroom": str(cls.folder)})
         cluster.until("Envoy has found the node", cls.is_limiting)
@@ -85,6 +87,11 @@ class Claims(unittest.TestCase):
             expect(self.envoy, 429, "/", [*spent, (name, "pro")])
         expect(self.envoy, 429, f"/?access_token={self.token(sub='other')}", spent)
         expect(self.envoy, 200, "/", bearer(self.token(sub="bob")))
+
+    def test_the_client_gets_the_apis_refusal(self):
+        token = bearer(self.token(sub="payer"))
+        expect(self.envoy, 200, "/credits", token)
+        self.assertEqual(expect(self.envoy, 402, "/credits", token).body, b"no credits")
 
     def test_a_claim_chooses_the_plan(self):
         for user, plan, limit in (("cy", "pro", "100"), ("di", None, "2"), ("ed", ["pro"], "2"), ("flo", 1, "2")):

@@ -2,7 +2,7 @@
 
     python3 test_gateways.py BUILD [CLASS[.TEST]...]
 
-The classes are Nginx, NginxLua, Kong, Caddy (Debian's), CaddyCurrent, HAProxy and Traefik."""
+The classes are Nginx, NginxShortWait, NginxLua, Kong, Caddy (Debian's), CaddyCurrent, HAProxy and Traefik."""
 import concurrent.futures
 import contextlib
 import pathlib
@@ -364,6 +364,44 @@ class Nginx(Recipe, unittest.TestCase):
         proxy = self.limiting(self.in_site(self.REDIRECTS))
         for path in ("/keyed/files", "/keyed/error"):
             gateway.spend(proxy, path, new_key())
+
+
+class NginxShortWait(Fixtures, unittest.TestCase):
+    """The guide's settings for waiting 4 s."""
+    RECIPE, MODULES, start = Nginx.RECIPE, Nginx.MODULES, Nginx.start
+    NODE_FILE, DIFF = re.search(r"To wait 4 seconds.*?```yaml\n(.*?)```.*?```diff\n(.*?)```",
+                                (gateway.DOCS / "guides/gateways.md").read_text(), re.DOTALL).groups()
+    CHANGE = gateway.changes_of(DIFF)
+
+    @classmethod
+    def new_region(cls):
+        smooth = "  - {name: smooth, algorithm: leaky_bucket, rate: 1/s, burst: 20, when: {path: /smooth}}\n"
+        return gateway.Region(BUILD, cls.new_folder(), gateway.LIMITS + smooth, cls.NODE_FILE)
+
+    def test_a_request_waits_for_two_nodes_when_all_hang(self):
+        region = self.enterContext(self.new_region()).start()
+        proxy = self.limiting(self.CHANGE, region)
+        for node in region.nodes:
+            node.pause()
+        start = time.monotonic()
+        expect(proxy, 200, "/keyed", new_key())
+        waited_s = time.monotonic() - start
+        print(f"the request has waited {waited_s:.2f} s")
+        self.assertTrue(3 <= waited_s < NODE_TIMEOUT_S, waited_s)
+
+    def test_another_node_decides_when_one_hangs(self):
+        hanging = self.enterContext(gateway.Region(BUILD, self.new_folder(), size=1)).start().nodes[0]
+        proxy, spent = self.limiting(self.CHANGE | {"10.0.0.2:7403": hanging.api}), Recipe.spent_key(self)
+        hanging.pause()
+        Recipe.ask_at_once(self, proxy, spent)
+
+    def test_a_delay_is_no_outage(self):
+        proxy = self.limiting(self.CHANGE)
+        with concurrent.futures.ThreadPoolExecutor(10) as pool:
+            responses = list(pool.map(proxy.ask, ["/smooth"] * 10))
+        self.assertEqual({response.status for response in responses}, {200, 429})
+        self.assertTrue(all("RateLimit" in response.headers for response in responses), "one has passed undecided")
+        self.assertNotIn("timed out", proxy.log.read_text())
 
 
 class LuaModule:

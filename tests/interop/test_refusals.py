@@ -8,6 +8,7 @@ import tempfile
 import unittest
 import unittest.mock
 
+import ext_authz
 import gateway
 import programs
 import test_gateways as recipes
@@ -60,7 +61,6 @@ class Checks:
     """A subclass has proxies(), which starts one for each of its recipes."""
     HAS_RATELIMIT = True
     LINES = LINES  # as the client gets them
-    RELEASED_STATUS, RELEASED_HAS_BODY = 402, True  # what the recipe of 0.3.0 makes of a 402
 
     def assert_answer(self, response, content_type, body):
         self.assertEqual((response.headers.get_all("Content-Type"), response.body.decode()), ([content_type], body))
@@ -99,6 +99,11 @@ class Checks:
                 gateway.check_limit(proxy)
                 self.check_head(proxy)
 
+
+class Released:
+    """For the recipes that 0.3.0 had."""
+    RELEASED_STATUS, RELEASED_HAS_BODY = 402, True  # what that recipe makes of a 402
+
     def test_the_released_recipe_lets_nothing_pass(self):
         tree = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         programs.run(["git", "-c", f"safe.directory={ROOT}", "archive", "--output", tree / "tar", RELEASE,
@@ -123,7 +128,7 @@ class ForwardAuth(Checks, recipes.Fixtures):
         return [self.limiting()]
 
 
-class Nginx(ForwardAuth, unittest.TestCase):
+class Nginx(ForwardAuth, Released, unittest.TestCase):
     RECIPE, MODULES, start = recipes.Nginx.RECIPE, (), recipes.Nginx.start
     LINES = "Slow  down."
     RELEASED_STATUS, RELEASED_HAS_BODY = 403, False
@@ -133,15 +138,15 @@ class Nginx(ForwardAuth, unittest.TestCase):
         self.check_answers(self.limiting(recipes.before("# Headroom behind", types)))
 
 
-class NginxLua(ForwardAuth, unittest.TestCase):
+class NginxLua(ForwardAuth, Released, unittest.TestCase):
     RECIPE, MODULES, start = recipes.NginxLua.RECIPE, recipes.LuaModule.MODULES, recipes.Nginx.start
 
 
-class Kong(ForwardAuth, unittest.TestCase):
+class Kong(ForwardAuth, Released, unittest.TestCase):
     RECIPE, MODULES, start = recipes.Kong.RECIPE, recipes.LuaModule.MODULES, recipes.Nginx.start
 
 
-class Caddy(ForwardAuth, unittest.TestCase):
+class Caddy(ForwardAuth, Released, unittest.TestCase):
     program, start = recipes.Caddy.program, recipes.Caddy.start
 
 
@@ -149,15 +154,25 @@ class CaddyCurrent(Caddy):
     program = recipes.CaddyCurrent.program
 
 
-class HAProxy(ForwardAuth, unittest.TestCase):
+class HAProxy(ForwardAuth, Released, unittest.TestCase):
     MAXCONN, start = recipes.HAProxy.MAXCONN, recipes.HAProxy.start
 
 
-class Traefik(ForwardAuth, unittest.TestCase):
+class Traefik(ForwardAuth, Released, unittest.TestCase):
     start = recipes.Traefik.start
 
 
-class Envoy(Checks, unittest.TestCase):
+class Istio(ForwardAuth, unittest.TestCase):
+    def start(self, site):
+        return ext_authz.start(recipes.BUILD, site, ext_authz.istio)
+
+
+class EnvoyGateway(ForwardAuth, unittest.TestCase):
+    def start(self, site):
+        return ext_authz.start(recipes.BUILD, site, ext_authz.envoy_gateway)
+
+
+class Envoy(Checks, Released, unittest.TestCase):
     HAS_RATELIMIT = False
     RELEASED_STATUS = 429
 
