@@ -1,6 +1,12 @@
 #include "node/door/common/common.h"
 
-/* A payment ends no penalty, and a region that lacks only its share of a cap gets more from the others. */
+/* A region's share is spent also when the whole cap is, so wants_share alone does not tell. */
+static bool has_units_elsewhere(const struct hr_response_row *row)
+{
+    return row->wants_share && row->remaining > row->region_remaining;
+}
+
+/* A payment ends no penalty, and none is due while other regions hold a part of the cap. */
 static bool would_payment_help(const struct hr_response_decision *decision)
 {
     if (hr_span_equal(decision->reason, HR_SPAN("block")) || hr_span_equal(decision->reason, HR_SPAN("challenge"))) {
@@ -8,7 +14,7 @@ static bool would_payment_help(const struct hr_response_decision *decision)
     }
     for (uint32_t i = 0; i < decision->row_count; i++) {
         if (hr_span_equal(decision->rows[i].name, decision->decided_by)) {
-            return !decision->rows[i].wants_share;
+            return !has_units_elsewhere(&decision->rows[i]);
         }
     }
     return true;

@@ -40,6 +40,12 @@ API = f"""api:
 UNUSED = "api.refusals has an answer for misspelt, but no limit or rule has that name"
 
 
+def open_api(node, more):
+    node.api_port = node.rpc_port + 2000
+    file = pathlib.Path(node.file)
+    file.write_text(file.read_text().replace("listen: {", f'listen: {{api: "{node.host}:{node.api_port}", ') + more)
+
+
 class ForwardAuth(NodeCase):
     LIMITS, MORE = LIMITS, API
 
@@ -130,16 +136,36 @@ class Degraded(unittest.TestCase):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         region = self.enterContext(cluster.Cluster(BUILD, folder, LIMITS, deadline="500ms"))
         asked = region.nodes[0]
-        asked.api_port = asked.rpc_port + 2000
-        file = pathlib.Path(asked.file)
-        door = f'listen: {{api: "{asked.host}:{asked.api_port}", '
-        file.write_text(file.read_text().replace("listen: {", door) + API)
+        open_api(asked, API)
         region.start()
         for node in region.nodes[1:]:  # without a majority, no other node takes over their counters
             node.kill()
         seen = statuses("new")
         self.assertIn(429, seen)
         self.assertLessEqual(seen, {200, 429})
+
+
+class StrictCap(unittest.TestCase):
+    def test_payment_is_asked_for_when_all_regions_have_spent_it(self):
+        def ask(node):
+            status = envoy_nodes.fetch(node, "GET", "/v1/auth", headers={"X-Api-Key": "k"})[0]
+            statuses.append(status)
+            self.assertTrue(status != 402 or statuses.count(200) == 20, statuses)
+            return status
+
+        folder, statuses = self.enterContext(tempfile.TemporaryDirectory()), []
+        limits = "limits: [{name: credits, key: [api_key], quota: 20/year, scope: global}]\n"
+        world = self.enterContext(cluster.Cluster(BUILD, folder, limits, size=2, deadline="2s"))
+        for node, region in zip(world.nodes, ("eu", "us")):
+            node.write(region=region)
+            open_api(node, API + "regions: {eu: {}, us: {}}\n")
+        cluster.start_all(world.nodes)
+        for node in world.nodes:
+            cluster.until("it is ready", lambda node=node: envoy_nodes.is_ready(node))
+        for node in world.nodes:
+            cluster.until("each region has spent some", lambda node=node: ask(node) == 200)
+        for node in world.nodes:
+            cluster.until("the cap is spent", lambda node=node: ask(node) == 402)
 
 
 class Envoy(unittest.TestCase):

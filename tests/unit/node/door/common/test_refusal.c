@@ -57,7 +57,7 @@ static void the_decider_chooses_unless_the_answer_would_mislead(void **state)
     static const struct {
         const char *decided_by, *reason;
         bool allowed, degraded, wants_share;
-        uint32_t status;
+        uint32_t elsewhere, status;
     } rows[] = {
         {"paid", "", .status = 402},
         {"paid", "rule", .status = 402},
@@ -69,9 +69,10 @@ static void the_decider_chooses_unless_the_answer_would_mislead(void **state)
         {"fast", "", .degraded = true, .status = 0},
         {"paid", "block", .status = 0},
         {"paid", "challenge", .status = 0},
-        {"paid", "", .wants_share = true, .status = 0},
+        {"paid", "", .wants_share = true, .elsewhere = 1, .status = 0},
+        {"paid", "", .wants_share = true, .status = 402},
         {"fast", "block", .status = 429},
-        {"fast", "", .wants_share = true, .status = 429},
+        {"fast", "", .wants_share = true, .elsewhere = 1, .status = 429},
     };
     (void)state;
     assert_read("refusals: {paid: {status: 402}, fast: {status: \"429\"}}");
@@ -82,8 +83,11 @@ static void the_decider_chooses_unless_the_answer_would_mislead(void **state)
             .decided_by = hr_span_of(rows[i].decided_by),
             .reason = hr_span_of(rows[i].reason),
             .row_count = 2,
-            .rows = {{.name = HR_SPAN("other"), .wants_share = true},
-                     {.name = hr_span_of(rows[i].decided_by), .wants_share = rows[i].wants_share}},
+            .rows = {{.name = HR_SPAN("other"), .wants_share = true, .remaining = 1},
+                     {.name = hr_span_of(rows[i].decided_by),
+                      .wants_share = rows[i].wants_share,
+                      .region_remaining = 2,
+                      .remaining = 2 + rows[i].elsewhere}},
         };
         if (status_for(&decision) != rows[i].status) {
             fail_msg("row %zu has %u", i, status_for(&decision));
