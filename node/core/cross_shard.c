@@ -177,8 +177,8 @@ static bool take_rows(struct hr_cross_shard *cross_shard, const struct hr_cross_
     bool allowed = true;
     for (uint32_t i = 0; i < asker->count; i++) {
         if ((asker->own >> i & 1) == 0) {
-            asker->rows[i] = (struct hr_cross_request_row){answer->allowed, answer->wait_ms, answer->remaining,
-                                                           answer->reset_after_ms};
+            asker->rows[i] = (struct hr_cross_request_row){answer->allowed, answer->wants_share, answer->wait_ms,
+                                                           answer->remaining, answer->reset_after_ms};
             hr_assert(&cross_shard->askers[answer->slot] == asker);
             if (answer->behind > 0) {
                 answer = pop_answer(cross_shard);

@@ -65,6 +65,7 @@ struct hr_cross_request {
 /* One counter's verdict. */
 struct hr_cross_request_row {
     bool allowed;
+    bool wants_share;   /* as in hr_row */
     int64_t wait_ms;    /* more_after_ms if allowed, else retry_after_ms */
     uint64_t remaining; /* this and the next are set only if detail was requested */
     int64_t reset_after_ms;
@@ -76,6 +77,7 @@ struct hr_cross_request_answer {
     uint8_t behind;      /* number of following answers that belong to the same request */
     bool is_decided : 1; /* false: nothing was charged, and the fields below mean nothing */
     bool allowed : 1;    /* this and the rest as in hr_cross_request_row */
+    bool wants_share : 1;
     int64_t wait_ms;
     uint64_t remaining;
     int64_t reset_after_ms;
