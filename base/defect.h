@@ -154,6 +154,11 @@
     X(RELEASE_ONCE, "release-once", "a release for another region is not sent again")                        \
     X(STRIKES_STAY, "strikes-stay", "strikes of a partition stay on their side")                             \
     X(PENALTY_STAYS, "penalty-stays", "a reset clears a loose penalty in one region only")                   \
+    X(RESET_LOCAL, "reset-local", "a reset does not clear the counters of other regions")                    \
+    X(REFUND_LOCAL, "refund-local", "a region does not give back what another has refunded")                 \
+    X(OVERRIDE_LOCAL, "override-local", "overrides are exchanged only within a region")                      \
+    X(NEXT_PERIOD_LOST, "next-period-lost", "reports of a period that has not begun here are discarded")     \
+    X(SIDES_ALONE, "sides-alone", "in a network partition each region counts alone")                         \
     X(LOAN_EMPTIES, "loan-empties", "a bucket lends until it is empty")                                      \
     X(DELAYS_BUNCH, "delays-bunch", "a bucket counts a delayed request as of its admission")                 \
     X(QUEUE_SHARED, "queue-shared", "delayed requests hold one bucket at the same time")                     \

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/defect.h"
 #include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 
@@ -46,6 +47,10 @@ void hr_table_exchange_init(struct hr_table_exchange *exchange, struct hr_live_t
 static bool is_peer(const struct hr_table_exchange *exchange, const struct hr_members *members, uint32_t index)
 {
     const struct hr_member *member = &members->all[index];
+    if (hr_defect(OVERRIDE_LOCAL) && exchange->kind == HR_PEER_MESSAGE_OVERRIDES &&
+        strcmp(member->region, members->all[members->self].region) != 0) {
+        return false;
+    }
     return index != members->self && hr_member_is_live(member) && hr_member_understands(member, exchange->kind);
 }
 

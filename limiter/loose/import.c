@@ -110,7 +110,7 @@ static uint64_t replace_presumed(const struct hr_usage_counter *counter, uint64_
 
 static void book_refund(struct hr_usage_counter *counter, uint64_t units, const struct hr_usage_origin *origin)
 {
-    hr_usage_unbook(counter, units);
+    hr_usage_unbook(counter, hr_defect(REFUND_LOCAL) ? 0 : units);
     if (is_same_side(counter, origin)) {
         hr_usage_unpresume(counter, hr_usage_presumption(counter, hr_usage_net(counter), units));
     }
@@ -467,7 +467,7 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
         const union hr_state state = current_state(limiter, cell, report, &context);
         int64_t current = hr_usage_period_of(&state, &version->rule), reported = local_period(report, origin);
         if (reported != current) {
-            return reported < current; /* a period that is over needs nothing */
+            return reported < current || hr_defect(NEXT_PERIOD_LOST); /* a period that is over needs nothing */
         }
         cell->state = state;
     }
@@ -488,7 +488,9 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
     }
     if (hr_usage_epoch_replaces(report->epoch, counter.record->epoch)) {
         hr_usage_enter_epoch(&counter, report->epoch);
-        hr_cell_clear(limiter, cell, version, &context);
+        if (!hr_defect(RESET_LOCAL)) {
+            hr_cell_clear(limiter, cell, version, &context);
+        }
         limiter->changes.wants_flush |= version->rule.algorithm == HR_STRIKES;
     }
     import_totals(limiter, &counter, report, origin);

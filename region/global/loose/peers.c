@@ -265,7 +265,7 @@ static uint32_t with_other_contacts(const struct hr_loose_peers *peers, const st
         heard |= bit;
         agreed |= bit != 0 && is_same_side(peers, standing->steady, peer->side) ? bit : 0;
     }
-    return heard & ~agreed;
+    return hr_defect(SIDES_ALONE) && peers->in_contact + 1U != 1U << peers->config.count ? heard : heard & ~agreed;
 }
 
 void hr_loose_peers_tick(struct hr_loose_peers *peers, const struct hr_cap_standing *standing, hr_ns now)
