@@ -17,6 +17,22 @@ set_tests_properties(region/accuracy PROPERTIES RUN_SERIAL ON)
 set_tests_properties(region/caps region/changes region/usage_faults PROPERTIES COST 100)
 headroom_label(slow region/journal region/memory region/strangers)
 
+# One link between regions is dead.
+function(add_dead_link_test name part labels)
+  add_test(NAME region/dead_link${name}
+           COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_dead_link.py"
+                   "$<TARGET_FILE_DIR:headroomd>" ${part} ${ARGN})
+  set_tests_properties(region/dead_link${name} PROPERTIES LABELS "${labels}" TIMEOUT 600)
+endfunction()
+add_dead_link_test("" EightRegions region)
+add_dead_link_test(_three_nodes ThreeNodesEach "region;slow")
+add_dead_link_test(_tls Tls "region;slow")
+add_dead_link_test(_other_faults OtherFaults "region;slow")
+add_dead_link_test(_released Released "region;slow")
+add_dead_link_test(_figures Figures long --strict)
+set_tests_properties(region/dead_link_released PROPERTIES FIXTURES_REQUIRED released_0.3.0)
+set_tests_properties(region/dead_link_figures PROPERTIES RUN_SERIAL ON)
+
 # Over links that act on packets, as root.
 foreach(part IN ITEMS Links Reports Released Reboots)
   string(TOLOWER "${part}" name)
