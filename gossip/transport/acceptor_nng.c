@@ -34,7 +34,6 @@ struct connection {
 struct hr_acceptor {
     hr_gossip_take *take;
     void *user;
-    const struct hr_tls_server *tls;
     bool requires_tls;
     nng_stream_listener *listener;
     nng_aio *accept;
@@ -43,6 +42,7 @@ struct hr_acceptor {
     atomic_uint_least64_t received, turned_away, tls_faults[HR_TLS_FAULT_OUTBOUND];
     pthread_mutex_t lock; /* guards the fields below */
     bool is_stopped;
+    struct hr_tls_server *tls;
     struct hr_inbound inbound; /* an id is the slot's index plus 1 */
     struct connection slots[SLOTS];
 };
@@ -295,7 +295,7 @@ static int listen_at(struct hr_acceptor *acceptor, const char *address)
     return rc != 0 ? rc : nng_aio_alloc(&acceptor->accept, on_accept, acceptor);
 }
 
-int hr_acceptor_open(const struct hr_gossip_config *config, const struct hr_tls_server *tls,
+int hr_acceptor_open(const struct hr_gossip_config *config, struct hr_tls_server *tls,
                      struct hr_acceptor **ret_acceptor)
 {
     struct hr_acceptor *acceptor = calloc(1, sizeof(*acceptor));
@@ -316,6 +316,13 @@ int hr_acceptor_open(const struct hr_gossip_config *config, const struct hr_tls_
     accept_next(acceptor);
     *ret_acceptor = acceptor;
     return 0;
+}
+
+void hr_acceptor_set_tls(struct hr_acceptor *acceptor, struct hr_tls_server *tls)
+{
+    (void)pthread_mutex_lock(&acceptor->lock);
+    acceptor->tls = tls;
+    (void)pthread_mutex_unlock(&acceptor->lock);
 }
 
 uint16_t hr_acceptor_port(const struct hr_acceptor *acceptor)

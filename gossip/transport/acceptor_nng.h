@@ -16,8 +16,11 @@ struct hr_acceptor;
 
 /* Listens on plain TCP. `tls` serves the connections that begin a handshake; it is borrowed, and may be NULL. With it,
  * cleartext is refused unless config->accepts_both. Returns 0 or an error of nng's. */
-int hr_acceptor_open(const struct hr_gossip_config *config, const struct hr_tls_server *tls,
+int hr_acceptor_open(const struct hr_gossip_config *config, struct hr_tls_server *tls,
                      struct hr_acceptor **ret_acceptor);
+
+/* Replaces `tls` for new connections. The previous one is no longer borrowed. */
+void hr_acceptor_set_tls(struct hr_acceptor *acceptor, struct hr_tls_server *tls);
 
 uint16_t hr_acceptor_port(const struct hr_acceptor *acceptor);
 

@@ -111,15 +111,16 @@ static bool check(const struct hr_gossip_config *config, const struct hr_credent
     return true;
 }
 
-static const char *find_warning(struct parsed *parsed)
+static void verify(struct parsed *parsed, struct hr_credentials *credentials)
 {
+    const uint32_t dates = MBEDTLS_X509_BADCERT_EXPIRED | MBEDTLS_X509_BADCERT_FUTURE;
     uint32_t flags = 0;
-    if (mbedtls_x509_crt_verify(&parsed->certificate, &parsed->ca, NULL, NULL, &flags, NULL, NULL) == 0) {
-        return NULL;
+    if (mbedtls_x509_crt_verify(&parsed->certificate, &parsed->ca, NULL, NULL, &flags, NULL, NULL) != 0) {
+        credentials->warning = (flags & dates) != 0
+                                   ? "cluster.tls.certificate or its CA has expired or is not valid yet"
+                                   : HR_UNSIGNED_TEXT;
     }
-    return (flags & (MBEDTLS_X509_BADCERT_EXPIRED | MBEDTLS_X509_BADCERT_FUTURE)) != 0
-               ? "cluster.tls.certificate or its CA has expired or is not valid yet"
-               : "cluster.tls.certificate is not signed by cluster.tls.ca, or its key or hash is too weak";
+    credentials->is_signed = (flags & ~dates) == 0;
 }
 
 bool hr_credentials_load(const struct hr_gossip_config *config, struct hr_credentials *ret_credentials,
@@ -137,7 +138,7 @@ bool hr_credentials_load(const struct hr_gossip_config *config, struct hr_creden
                      read_file(config->certificate, &texts.certificate, ret_problem) &&
                      read_file(config->key, &texts.key, ret_problem) && check(config, &texts, &parsed, ret_problem);
     if (is_usable) {
-        texts.warning = find_warning(&parsed);
+        verify(&parsed, &texts);
         *ret_credentials = texts;
     } else {
         hr_credentials_free(&texts);

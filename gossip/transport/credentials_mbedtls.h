@@ -7,9 +7,12 @@
 
 #include "gossip/transport/gossip_nng.h"
 
+#define HR_UNSIGNED_TEXT "cluster.tls.certificate is not signed by cluster.tls.ca, or its key or hash is too weak"
+
 struct hr_credentials {
     char *ca, *certificate, *key; /* PEM text */
     const char *warning;          /* static; why peers may refuse them, depending on their clocks and CAs; or NULL */
+    bool is_signed;               /* the certificate is valid under the CA, but perhaps for its dates */
 };
 
 /* False: a file cannot be read, or can never work; nothing is left to free. */

@@ -7,10 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/hash.h"
 #include "gossip/transport/acceptor_nng.h"
-#include "gossip/transport/credentials_mbedtls.h"
 #include "gossip/transport/outbound_nng.h"
+#include "gossip/transport/tls_nng.h"
 
 #define PLAIN "tcp://"
 #define SECURE "tls+tcp://"
@@ -26,8 +27,7 @@ struct hr_gossip {
     bool is_secure, accepts_both;
     char own_host[HR_MEMBER_ADDRESS_BYTES_MAX + 1];
     struct hr_acceptor *acceptor;
-    nng_tls_config *client;             /* NULL: it dials in cleartext */
-    struct hr_tls_server *server;       /* NULL: it accepts only cleartext */
+    struct hr_gossip_tls tls;           /* all zero: it has none */
     _Atomic uint64_t failed_handshakes; /* of outbound connections */
     uint64_t sends;
     struct hr_gossip_counts counts; /* of sending */
@@ -86,30 +86,29 @@ static bool split(struct hr_span address, char host[HR_MEMBER_ADDRESS_BYTES_MAX 
 
 /* --- TLS --- */
 
-/* Mbed TLS 3.6 fails a client that requires verification but has no server name, and nodes' certificates need no
- * particular name. So a client checks the result of the verification itself (outbound_nng.c). */
-static int make_client(const struct hr_credentials *credentials, nng_tls_config **config)
+/* NULL: it dials in cleartext. */
+static nng_tls_config *client_of(const struct hr_gossip *gossip)
 {
-    int rc = nng_tls_config_alloc(config, NNG_TLS_MODE_CLIENT);
-    if (rc == 0) {
-        rc = nng_tls_config_ca_chain(*config, credentials->ca, NULL);
-    }
-    if (rc == 0) {
-        rc = nng_tls_config_own_cert(*config, credentials->certificate, credentials->key, NULL);
-    }
-    return rc != 0 ? rc : nng_tls_config_auth_mode(*config, NNG_TLS_AUTH_MODE_OPTIONAL);
+    return gossip->is_secure ? gossip->tls.client : NULL;
 }
 
-static bool load_tls(struct hr_gossip *gossip, const struct hr_gossip_config *config, struct hr_gossip_problem *problem)
+bool hr_gossip_swap_tls(struct hr_gossip *gossip, struct hr_gossip_tls *tls)
 {
-    struct hr_credentials credentials;
-    if (!hr_credentials_load(config, &credentials, problem)) {
+    hr_assert(gossip->tls.server != NULL && tls->server != NULL);
+    if (gossip->tls.is_signed && !tls->is_signed) {
         return false;
     }
-    gossip->server = hr_tls_server_new(&credentials);
-    int rc = gossip->server == NULL ? NNG_ECRYPTO : gossip->is_secure ? make_client(&credentials, &gossip->client) : 0;
-    hr_credentials_free(&credentials);
-    return rc == 0 || fail(problem, "cannot use", config->certificate, nng_strerror(rc));
+    const struct hr_gossip_tls old = gossip->tls;
+    gossip->tls = *tls;
+    hr_acceptor_set_tls(gossip->acceptor, gossip->tls.server);
+    for (uint32_t i = 0; i < HR_GOSSIP_PEERS_MAX; i++) {
+        if (gossip->peers[i].hash != 0) {
+            hr_outbound_set_tls(gossip->peers[i].outbound, client_of(gossip));
+            hr_outbound_set_tls(gossip->peers[i].bulk, client_of(gossip));
+        }
+    }
+    *tls = old;
+    return true;
 }
 
 /* --- sending --- */
@@ -144,7 +143,7 @@ static struct peer *peer_of(struct hr_gossip *gossip, struct hr_span address)
     }
     bool is_secure = scheme_of(address).bytes == sizeof(SECURE) - 1;
     struct hr_outbound_config config = {
-        .own_host = gossip->own_host, .tls = gossip->client, .failed_handshakes = &gossip->failed_handshakes};
+        .own_host = gossip->own_host, .tls = client_of(gossip), .failed_handshakes = &gossip->failed_handshakes};
     if (!split(address, config.host, config.port) || (is_secure != gossip->is_secure && !gossip->accepts_both)) {
         return NULL; /* a member may advertise any address; only this node's scheme is dialled */
     }
@@ -215,21 +214,18 @@ static bool start(struct hr_gossip *gossip, const struct hr_gossip_config *confi
     (void)split(hr_span_of(config->listen), gossip->own_host, port); /* nng reports a malformed address */
     gossip->is_secure = scheme.bytes == sizeof(SECURE) - 1;
     gossip->accepts_both = config->accepts_both;
-    if ((gossip->is_secure || gossip->accepts_both) && !load_tls(gossip, config, problem)) {
+    if ((gossip->is_secure || gossip->accepts_both) && !hr_gossip_tls_load(config, &gossip->tls, problem)) {
         return false;
     }
     struct hr_gossip_config listener = *config;
     listener.listen += gossip->is_secure ? sizeof(SECURE) - sizeof(PLAIN) : 0; /* "tls+" */
-    int rc = hr_acceptor_open(&listener, gossip->server, &gossip->acceptor);
+    int rc = hr_acceptor_open(&listener, gossip->tls.server, &gossip->acceptor);
     return rc == 0 || fail(problem, "cannot listen on", config->listen, nng_strerror(rc));
 }
 
 static void release(struct hr_gossip *gossip)
 {
-    if (gossip->client != NULL) {
-        nng_tls_config_free(gossip->client);
-    }
-    hr_tls_server_free(gossip->server);
+    hr_gossip_tls_free(&gossip->tls);
     free(gossip);
 }
 

@@ -24,6 +24,7 @@
 #define HR_GOSSIP_PEM_BYTES_MAX (1U << 20)
 
 struct hr_gossip;
+struct hr_gossip_tls;
 
 /* Receives a packet, which is valid during the call. It must be quick: the next packet waits. */
 typedef void hr_gossip_take(void *user, struct hr_span packet);
@@ -76,6 +77,11 @@ void hr_gossip_heard(struct hr_gossip *gossip, struct hr_span address);
 
 /* Reopens all outbound connections but the recent ones. Call it when peers report that they do not hear this node. */
 void hr_gossip_renew(struct hr_gossip *gossip);
+
+/* For a transport with TLS: new connections use *tls (tls_nng.h), and open ones stay. *tls gets the previous
+ * credentials, for the caller to free. False: nothing has changed, because a certificate that its CA has signed would
+ * be replaced by one that it has not. */
+HR_MUST bool hr_gossip_swap_tls(struct hr_gossip *gossip, struct hr_gossip_tls *tls);
 
 /* The port that it listens on. */
 uint16_t hr_gossip_port(const struct hr_gossip *gossip);

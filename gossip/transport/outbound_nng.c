@@ -31,6 +31,7 @@ struct hr_outbound {
     bool was_heard;   /* the peer was heard during the last connection: its address is tried first */
     char dialled[HR_RESOLVER_ADDRESS_BYTES];
     nng_stream_dialer *dialer; /* for that address; NULL before the first attempt */
+    bool has_old_tls;          /* the dialer has */
     nng_stream *stream;        /* OPEN, BROKEN */
     nng_aio *dial, *sent, *receive;
     nng_aio *pause; /* separate: after a sleep, nng reports an aio's timeout as success */
@@ -131,13 +132,14 @@ static bool choose_address(struct hr_outbound *outbound)
     if (!hr_resolver_pick(outbound->config.host, outbound->attempt, address)) {
         return false;
     }
-    if (outbound->dialer != NULL && strcmp(address, outbound->dialled) == 0) {
+    if (outbound->dialer != NULL && !outbound->has_old_tls && strcmp(address, outbound->dialled) == 0) {
         return true;
     }
     if (outbound->dialer != NULL) {
         nng_stream_dialer_free(outbound->dialer);
     }
     memcpy(outbound->dialled, address, sizeof(address));
+    outbound->has_old_tls = false;
     outbound->dialer = new_dialer(&outbound->config, address);
     return outbound->dialer != NULL;
 }
@@ -388,6 +390,14 @@ void hr_outbound_renew(struct hr_outbound *outbound)
         break_off(outbound);
         start_next(outbound);
     }
+    (void)pthread_mutex_unlock(&outbound->lock);
+}
+
+void hr_outbound_set_tls(struct hr_outbound *outbound, nng_tls_config *tls)
+{
+    (void)pthread_mutex_lock(&outbound->lock);
+    outbound->has_old_tls = true; /* the dialer and its connection hold references of their own */
+    outbound->config.tls = tls;
     (void)pthread_mutex_unlock(&outbound->lock);
 }
 

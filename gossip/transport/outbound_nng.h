@@ -52,6 +52,9 @@ void hr_outbound_heard(struct hr_outbound *outbound);
 /* Reconnects, unless the connection is recent. Call it when the peer reportedly does not hear this node. */
 void hr_outbound_renew(struct hr_outbound *outbound);
 
+/* Replaces config.tls for later connections. The previous one is no longer borrowed. */
+void hr_outbound_set_tls(struct hr_outbound *outbound, nng_tls_config *tls);
+
 /* Drops the queue. Afterwards no callback runs, and the only descriptors left are those that nng is closing. Accepts
  * NULL. */
 void hr_outbound_close(struct hr_outbound *outbound);

@@ -1,6 +1,7 @@
 #include "gossip/transport/tls_server_mbedtls.h"
 
 #include <mbedtls/ssl.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,6 +12,7 @@
 #define BUFFER_BYTES 4096U
 
 struct hr_tls_server {
+    atomic_uint references; /* its owner's, and one for each session */
     mbedtls_ssl_config config;
     mbedtls_x509_crt ca, certificate;
     mbedtls_pk_context key;
@@ -22,6 +24,7 @@ struct buffer {
 };
 
 struct hr_tls_session {
+    struct hr_tls_server *server;
     mbedtls_ssl_context ssl;
     struct buffer input, output;
 };
@@ -53,6 +56,7 @@ struct hr_tls_server *hr_tls_server_new(const struct hr_credentials *credentials
     if (server == NULL) {
         return NULL;
     }
+    atomic_init(&server->references, 1);
     mbedtls_ssl_config_init(&server->config);
     mbedtls_x509_crt_init(&server->ca);
     mbedtls_x509_crt_init(&server->certificate);
@@ -66,7 +70,7 @@ struct hr_tls_server *hr_tls_server_new(const struct hr_credentials *credentials
 
 void hr_tls_server_free(struct hr_tls_server *server)
 {
-    if (server != NULL) {
+    if (server != NULL && atomic_fetch_sub(&server->references, 1) == 1) {
         mbedtls_ssl_config_free(&server->config);
         mbedtls_x509_crt_free(&server->ca);
         mbedtls_x509_crt_free(&server->certificate);
@@ -101,13 +105,15 @@ static int take_input(void *user, unsigned char *to, size_t bytes)
     return bytes > 0 ? (int)bytes : MBEDTLS_ERR_SSL_WANT_READ;
 }
 
-struct hr_tls_session *hr_tls_session_new(const struct hr_tls_server *server, struct hr_span first)
+struct hr_tls_session *hr_tls_session_new(struct hr_tls_server *server, struct hr_span first)
 {
     hr_assert(first.bytes <= BUFFER_BYTES);
     struct hr_tls_session *session = calloc(1, sizeof(*session));
     if (session == NULL) {
         return NULL;
     }
+    session->server = server;
+    atomic_fetch_add(&server->references, 1);
     mbedtls_ssl_init(&session->ssl);
     if (mbedtls_ssl_setup(&session->ssl, &server->config) != 0) {
         hr_tls_session_free(session);
@@ -123,6 +129,7 @@ void hr_tls_session_free(struct hr_tls_session *session)
 {
     if (session != NULL) {
         mbedtls_ssl_free(&session->ssl);
+        hr_tls_server_free(session->server);
         free(session);
     }
 }

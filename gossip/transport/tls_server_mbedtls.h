@@ -13,10 +13,10 @@ struct hr_tls_session;
 
 /* NULL: no memory, or the credentials are unusable. They are copied. */
 struct hr_tls_server *hr_tls_server_new(const struct hr_credentials *credentials);
-void hr_tls_server_free(struct hr_tls_server *server); /* after its sessions; accepts NULL */
+void hr_tls_server_free(struct hr_tls_server *server); /* its sessions keep it until they end; accepts NULL */
 
 /* `first`: the few bytes that have arrived so far. NULL: no memory. */
-struct hr_tls_session *hr_tls_session_new(const struct hr_tls_server *server, struct hr_span first);
+struct hr_tls_session *hr_tls_session_new(struct hr_tls_server *server, struct hr_span first);
 void hr_tls_session_free(struct hr_tls_session *session); /* accepts NULL */
 
 /* Writes or reads plaintext, and runs the handshake first. Returns how many bytes. 0: the network is needed; then

@@ -35,7 +35,6 @@ struct hr_doors {
     void *shared[HR_DOOR_COUNT];                      /* what each has loaded */
     struct hr_tls_context *tls[HR_DOOR_COUNT];        /* NULL: cleartext */
     struct hr_tls_context *node_server, *node_client; /* from cluster.tls; NULL without */
-    int64_t gossip_expiry_s;                          /* of node_server at the start: gossip keeps that certificate */
     struct hr_tokens *tokens;                         /* NULL: the node file has no `auth` */
     const struct hr_log *log;                         /* for refused tokens; may be NULL */
     void (*on_change)(void *user, const struct hr_door_change *change); /* on the worker's thread; may be NULL */

@@ -243,6 +243,11 @@ void hr_worker_review_roles(struct hr_worker *worker)
     hr_connections_review_roles(worker->connections);
 }
 
+bool hr_worker_swap_gossip_tls(struct hr_worker *worker, struct hr_gossip_tls *tls)
+{
+    return worker->gossip == NULL || hr_gossip_swap_tls(worker->gossip, tls);
+}
+
 const struct hr_connections_stats *hr_worker_stats(const struct hr_worker *worker)
 {
     return hr_connections_stats(worker->connections);

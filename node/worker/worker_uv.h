@@ -97,6 +97,9 @@ uint16_t hr_worker_door_port(const struct hr_worker *worker, enum hr_door door);
 /* Call after the doors' tokens have changed, from the worker's thread or while it is paused. */
 void hr_worker_review_roles(struct hr_worker *worker);
 
+/* As hr_gossip_swap_tls, on the worker's thread. It does nothing for a worker without gossip. */
+HR_MUST bool hr_worker_swap_gossip_tls(struct hr_worker *worker, struct hr_gossip_tls *tls);
+
 /* Closes the API, gRPC and Redis listeners and asks their clients to reconnect elsewhere. Clients that stay are still
  * served. Call it before a drain, which would otherwise do this late. Idempotent. */
 void hr_worker_close_doors(struct hr_worker *worker);

@@ -1,4 +1,3 @@
-#include "base/minmax.h"
 #include "node/admin/metrics/metrics.h"
 #include "region/global/loose/exchange.h"
 
@@ -29,7 +28,7 @@ struct hr_metrics_tallies hr_metrics_read_certificates(const struct hr_doors *do
         }
     }
     if (doors->node_server != NULL) {
-        int64_t expiry_s = hr_min(doors->gossip_expiry_s, hr_tls_context_expiry_s(doors->node_server));
+        int64_t expiry_s = hr_tls_context_expiry_s(doors->node_server);
         tallies[count++] = (struct hr_metrics_tally){HR_SPAN("cluster"), (uint64_t)expiry_s};
     }
     return (struct hr_metrics_tallies){tallies, count};

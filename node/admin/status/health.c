@@ -435,7 +435,7 @@ static void check_certificates(const struct hr_control *control, struct hr_wall 
             (void)snprintf(when, sizeof(when), "expires within %d day%s", (int)(left_s / S_PER_DAY) + 1,
                            left_s < S_PER_DAY ? "" : "s");
         }
-        add(problems, &certificate_expiring, "Replace it and restart the node.",
+        add(problems, &certificate_expiring, "Replace it, and run: headroom reload",
             "The certificate for %.*s, or its CA, %s.", (int)first->name.bytes, first->name.at, when);
     }
 }

@@ -120,11 +120,7 @@ bool hr_doors_load_part(struct hr_doors *doors, enum hr_door_part part, struct h
 /* A starting node has no better certificate to keep, its other ports may work, and its clock may not be set yet. */
 bool hr_doors_load(struct hr_doors *doors, struct hr_problem *ret_problem)
 {
-    if (!load_tokens(doors, ret_problem) || !load_tls(doors, false, ret_problem) || !load_codecs(doors, ret_problem)) {
-        return false;
-    }
-    doors->gossip_expiry_s = doors->node_server == NULL ? 0 : hr_tls_context_expiry_s(doors->node_server);
-    return true;
+    return load_tokens(doors, ret_problem) && load_tls(doors, false, ret_problem) && load_codecs(doors, ret_problem);
 }
 
 static void copy_part(struct hr_doors *to, const struct hr_doors *from, enum hr_door_part part)

@@ -1,5 +1,6 @@
 #include "node/daemon/listeners/door_reload_uv.h"
 
+#include "gossip/transport/credentials_mbedtls.h"
 #include "node/admin/limits/limits.h"
 #include "node/daemon/daemon.h"
 #include "node/door/envoy/usage.h"
@@ -7,6 +8,16 @@
 #define WARNING_EVERY_NS (60 * HR_NS_PER_S)
 #define PART_BIT(part) (1U << (part))
 #define ALL_PARTS (PART_BIT(HR_DOOR_PARTS) - 1)
+
+/* Gossip has another TLS library than the doors, and both must accept the files. Runs on libuv's thread pool. */
+static bool load_gossip_tls(struct hr_door_reload *reload)
+{
+    const struct hr_tls_config *tls = &reload->fresh.config->tls;
+    const struct hr_gossip_config files = {.ca = tls->ca, .certificate = tls->certificate, .key = tls->key};
+    struct hr_gossip_problem why;
+    return tls->ca[0] == '\0' || hr_gossip_tls_load(&files, &reload->gossip_tls, &why) ||
+           hr_problem_set(&reload->problems[HR_DOOR_PART_TLS], "cluster.tls", why.what);
+}
 
 /* Runs on libuv's thread pool. */
 static void read_part(struct hr_door_reload *reload, enum hr_door_part part)
@@ -21,7 +32,8 @@ static void read_part(struct hr_door_reload *reload, enum hr_door_part part)
     if (is_asked && watch != NULL) {
         hr_file_watch_accept(watch);
     }
-    bool is_loaded = hr_doors_load_part(&reload->fresh, part, &reload->problems[part]);
+    bool is_loaded = hr_doors_load_part(&reload->fresh, part, &reload->problems[part]) &&
+                     (part != HR_DOOR_PART_TLS || load_gossip_tls(reload));
     if (is_asked || !hr_file_watch_has_changed(watch)) {
         reload->wanted |= PART_BIT(part);
         reload->loaded |= is_loaded ? PART_BIT(part) : 0;
@@ -42,6 +54,13 @@ static void read_files(uv_work_t *work)
     }
 }
 
+static bool install_gossip_tls(struct hr_door_reload *reload)
+{
+    return reload->gossip_tls.server == NULL ||
+           hr_worker_swap_gossip_tls(reload->control->workers[0], &reload->gossip_tls) ||
+           hr_problem_set(&reload->problems[HR_DOOR_PART_TLS], "cluster.tls", HR_UNSIGNED_TEXT);
+}
+
 /* All workers must be paused. */
 static void install(struct hr_door_reload *reload)
 {
@@ -49,6 +68,9 @@ static void install(struct hr_door_reload *reload)
     if ((reload->loaded & PART_BIT(HR_DOOR_PART_CODECS)) != 0 &&
         !hr_envoy_caps_reload(control, &reload->fresh, &reload->problems[HR_DOOR_PART_CODECS])) {
         reload->loaded &= ~PART_BIT(HR_DOOR_PART_CODECS);
+    }
+    if ((reload->loaded & PART_BIT(HR_DOOR_PART_TLS)) != 0 && !install_gossip_tls(reload)) {
+        reload->loaded &= ~PART_BIT(HR_DOOR_PART_TLS);
     }
     for (enum hr_door_part part = 0; part < HR_DOOR_PARTS; part++) {
         if ((reload->loaded & PART_BIT(part)) != 0) {
@@ -95,6 +117,7 @@ static void on_read(uv_work_t *work, int status)
         }
     }
     hr_doors_free(&reload->fresh);
+    hr_gossip_tls_free(&reload->gossip_tls);
     reload->is_reading = false;
     if (reload->is_asked) {
         hr_door_reload_ask(reload);

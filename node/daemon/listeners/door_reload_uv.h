@@ -8,6 +8,7 @@
 
 #include <uv.h>
 
+#include "gossip/transport/tls_nng.h"
 #include "node/admin/control.h"
 #include "node/config/watch/watch.h"
 #include "node/daemon/listeners/listeners.h"
@@ -28,6 +29,7 @@ struct hr_door_reload {
     /* Owned by the thread pool during a read. */
     unsigned wanted, loaded; /* a bit for each part */
     struct hr_doors fresh;
+    struct hr_gossip_tls gossip_tls; /* belongs to the part TLS; all zero without cluster.tls */
     struct hr_problem problems[HR_DOOR_PARTS];
 };
 

@@ -162,8 +162,10 @@ class Runbook(made_cluster.Case):
         self.until(lambda: self.at("eu-1", "status"), lambda text: "or its CA, expires within" in text)
         self.follow(sign)
         self.follow(install, "eu-1")
-        self.stop("eu-1")
-        self.start("eu-1")
+        self.at("eu-1", "reload")
+        self.until(lambda: self.at("eu-1", "status"), lambda text: "expires within" not in text)
+        self.stop("eu-2")
+        self.start("eu-2")
         self.until_settled("eu-1", "eu-2")
         token = self.read("prod/clients/eu/check/token").strip()
         self.assertEqual(self.post(1, "check", token, {"attributes": {"api_key": "k"}}), 200)  # a strict client

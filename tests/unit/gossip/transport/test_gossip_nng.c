@@ -23,6 +23,7 @@
 #include "gossip/transport/frame.h"
 #include "gossip/transport/gossip_nng.h"
 #include "gossip/transport/inbound.h"
+#include "gossip/transport/tls_nng.h"
 #include "tests/lib/temp_dir.h"
 
 #define ARRIVAL_S 20 /* for a packet that must come; a machine may be slow */
@@ -685,6 +686,49 @@ static void over_tls_only_nodes_under_the_same_ca_meet(void **state)
     remove_identities(&ids);
 }
 
+static bool swap_tls(struct end *end, struct hr_gossip_config files)
+{
+    struct hr_gossip_tls tls;
+    struct hr_gossip_problem problem;
+    assert_true(hr_gossip_tls_load(&files, &tls, &problem));
+    bool is_swapped = hr_gossip_swap_tls(end->gossip, &tls);
+    hr_gossip_tls_free(&tls);
+    return is_swapped;
+}
+
+/* The new credentials are under another CA, so an end shows which ones it uses by whom it meets. */
+static void new_credentials_serve_new_connections_and_open_ones_stay(void **state)
+{
+    (void)state;
+    static struct end node, old, renewed;
+    struct identities ids;
+    if (!run("openssl version >/dev/null 2>&1")) {
+        print_message("skipped: openssl is not installed\n");
+        skip();
+    }
+    assert_true(make_identities(&ids));
+    open_end(&node, secure(&ids, CA, NODE));
+    open_end(&old, secure(&ids, CA, NODE));
+    open_end(&renewed, secure(&ids, OTHER_CA, OTHER_NODE));
+    assert_false(swap_tls(&node, secure(&ids, CA, OTHER_NODE)));
+    assert_true(send_text(&node, &old, "before") && send_text(&old, &node, "before"));
+    assert_true(await(&old, 1, ARRIVAL_S) && await(&node, 1, ARRIVAL_S));
+    assert_true(send_text(&node, &renewed, "in vain"));
+    assert_true(await_tls_failure(&renewed));
+
+    assert_true(swap_tls(&node, secure(&ids, OTHER_CA, OTHER_NODE)));
+    hr_gossip_heard(node.gossip, hr_span_of(old.address));
+    hr_gossip_heard(old.gossip, hr_span_of(node.address));
+    assert_true(send_text(&node, &old, "after") && send_text(&old, &node, "after"));
+    assert_true(await(&old, 2, ARRIVAL_S) && await(&node, 2, ARRIVAL_S));
+    assert_true(send_text(&node, &renewed, "renewed") && send_text(&renewed, &node, "renewed"));
+    assert_true(await(&renewed, 1, ARRIVAL_S) && await(&node, 3, ARRIVAL_S));
+    hr_gossip_leave(node.gossip);
+    hr_gossip_leave(old.gossip);
+    hr_gossip_leave(renewed.gossip);
+    remove_identities(&ids);
+}
+
 static void a_file_of_tls_that_cannot_be_read_is_a_problem_with_a_reason(void **state)
 {
     static const struct {
@@ -737,6 +781,7 @@ int main(void)
         cmocka_unit_test(a_part_of_a_packet_is_acknowledged),
         cmocka_unit_test(a_port_that_accepts_both_still_checks_certificates),
         cmocka_unit_test(over_tls_only_nodes_under_the_same_ca_meet),
+        cmocka_unit_test(new_credentials_serve_new_connections_and_open_ones_stay),
         cmocka_unit_test(a_file_of_tls_that_cannot_be_read_is_a_problem_with_a_reason),
         cmocka_unit_test(who_has_left_takes_nothing_more),
     };
