@@ -110,7 +110,7 @@ def bytes_between(eu, us):
     return sum(int(word.split(":")[1]) for word in rows.split() if word.startswith("bytes_sent:"))
 
 
-class Missing(Regions):
+class WithoutLimit(Regions):
     """Two regions of two nodes with two workers each. Customers have spent 60 of a quota that us lacks."""
     OTHER, QUOTA = loose("other", rate="5/s"), loose("paid", quota="100/year")
     CUSTOMERS = [{"paid": f"customer-{i}"} for i in range(2000)]
@@ -133,6 +133,8 @@ class Missing(Regions):
 
         cluster.until("both regions have all counts", have_arrived, 20)
 
+
+class Missing(WithoutLimit):
     def test_the_link_is_idle_until_a_reload_brings_the_counts(self):
         self.spend([self.OTHER, self.QUOTA], [self.OTHER])
         began, before = time.monotonic(), bytes_between(self.eu, self.us)
@@ -148,6 +150,8 @@ class Missing(Regions):
         self.us.nodes[0].ask("limits.put", **self.QUOTA)
         self.await_counts()
 
+
+class Corrected(WithoutLimit):
     def test_a_rolling_restart_brings_the_counts(self):
         self.spend([self.QUOTA], [self.OTHER])
         self.us.set_limits(file_of(self.QUOTA))
