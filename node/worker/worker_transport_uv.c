@@ -1,6 +1,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "gossip/swim/direct_address.h"
 #include "node/core/peer_wire.h"
 #include "node/worker/worker_state.h"
 
@@ -19,6 +20,17 @@
 
 static_assert(HR_PACKET_BYTES_MAX + HR_CORE_MESSAGE_BYTES_MAX <= HR_WORKER_POOL_RING_BYTES / 2 - 16,
               "a packet fits a ring");
+
+/* Where gossip for a member goes. A packet for an address, such as a seed's, always goes there. */
+static struct hr_span gossip_address(const struct hr_worker *worker, uint32_t member,
+                                     char room[HR_MEMBER_ADDRESS_BYTES_MAX])
+{
+    const struct hr_members *members = hr_core_members(worker->config.core);
+    if (worker->config.doors != NULL && worker->config.doors->config->direct_gossip) {
+        return hr_direct_address(members, member, room);
+    }
+    return hr_span_of(members->all[member].gossip);
+}
 
 /* --- receiving --- */
 
@@ -114,7 +126,8 @@ static void note_heard(struct hr_worker *worker, uint32_t from)
 {
     const struct hr_members *members = hr_core_members(worker->config.core);
     if (from != HR_MEMBER_NONE && worker->gossip != NULL && members->all[from].state == HR_MEMBER_ALIVE) {
-        hr_gossip_heard(worker->gossip, hr_span_of(members->all[from].gossip));
+        char room[HR_MEMBER_ADDRESS_BYTES_MAX];
+        hr_gossip_heard(worker->gossip, gossip_address(worker, from, room));
     }
 }
 
@@ -178,6 +191,18 @@ static bool is_bulk(const struct hr_worker *worker, const struct hr_packet *pack
            strcmp(members->all[packet->member].region, members->all[members->self].region) != 0;
 }
 
+static void send_gossip(struct hr_worker *worker, const struct hr_packet *packet)
+{
+    char room[HR_MEMBER_ADDRESS_BYTES_MAX];
+    const struct hr_span address =
+        packet->member == HR_MEMBER_NONE ? packet->address : gossip_address(worker, packet->member, room);
+    if (is_bulk(worker, packet)) {
+        (void)hr_gossip_send_bulk(worker->gossip, address, packet->bytes);
+    } else {
+        (void)hr_gossip_send(worker->gossip, address, packet->bytes);
+    }
+}
+
 /* A transport drops and counts what it cannot send. */
 static void send_packet(struct hr_worker *worker, const struct hr_packet *packet, struct hr_now now)
 {
@@ -186,10 +211,8 @@ static void send_packet(struct hr_worker *worker, const struct hr_packet *packet
                                  packet->bytes); /* the caller checked for room */
     } else if (packet->channel == HR_CHANNEL_PEER) {
         (void)hr_peers_put(worker->peers, packet->member, packet->address, packet->bytes, now);
-    } else if (worker->gossip != NULL && is_bulk(worker, packet)) {
-        (void)hr_gossip_send_bulk(worker->gossip, packet->address, packet->bytes);
     } else if (worker->gossip != NULL) {
-        (void)hr_gossip_send(worker->gossip, packet->address, packet->bytes);
+        send_gossip(worker, packet);
     }
 }
 

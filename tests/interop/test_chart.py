@@ -24,7 +24,7 @@ START_S_MAX = 180
 EVERYTHING = {
     "replicas": 5, "region": "eu", "regions": {"eu": {"weight": 2}, "us": {}}, "join": ["tcp://us.example:7401"],
     "image": {"tag": 1234567}, "imagePullSecrets": [{"name": "registry"}], "secret": {"existingSecret": "shared"},
-    "gossip": {"advertiseHost": "${POD_NAME}.eu.example",
+    "gossip": {"advertiseHost": "${POD_NAME}.eu.example", "direct": True,
                "services": {"count": 5, "annotations": {"example.com/hostname": "${POD_NAME}.eu.example"}}},
     "limitsFiles": {"banned.txt": " a\r\n\tb"}, "listeners": {"grpc": True, "redis": True},
     "auth": {"existingSecret": "tokens"}, "clusterTls": {"existingSecret": "nodes", "mode": "accept"},
@@ -157,9 +157,14 @@ class Values(unittest.TestCase):
 
     def test_values_that_are_reused_from_an_earlier_chart_give_the_same_objects(self):
         values = {"secret": {"value": "0123456789abcdef"}, "clusterTls": {"existingSecret": "nodes"}}
-        earlier = values | {"authKeys": None, "clientProfile": None,
+        earlier = values | {"authKeys": None, "clientProfile": None, "gossip": {"direct": None},
                             "clusterTls": {"existingSecret": "nodes", "mode": None}}
         self.assertEqual(self.helm.render("eu", earlier), self.helm.render("eu", values))
+
+    def test_direct_gossip_is_in_the_node_file_only_if_asked_for(self):
+        for values, is_direct in (EVERYTHING, True), (BARE, False):
+            files = [item["data"] for (kind, _), item in self.helm.render("eu", values).items() if kind == "ConfigMap"]
+            self.assertEqual("direct_gossip: true" in str(files), is_direct)
 
     def test_limits_have_no_default(self):
         done = self.helm.run("template", "eu", "--is-upgrade", "--set", "image.tag=2", limits=None)

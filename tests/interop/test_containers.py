@@ -126,6 +126,24 @@ class Chart(Case):
         containers.settle(eu.running())
         self.assertEqual(remaining(eu.pods[2]), {194})
 
+    def test_pods_with_direct_gossip_need_no_load_balancer(self):
+        eu = self.install("eu", {"limits": limits(100),
+                                 "gossip": {"advertiseHost": "${POD_NAME}.eu.example", "direct": True}})
+        eu.create(0, 1, 2)
+        self.image.publish(eu.records())  # without those names
+        until_ready(eu.running())
+        containers.settle(eu.running())
+        self.assertEqual(ask_for_all(eu.pods[0]), {99})
+        containers.stop([eu.pods[2]])
+        eu.create(2)  # with another IP address
+        self.image.publish(eu.records())
+        until_ready(eu.running())
+        containers.settle(eu.running())
+        self.assertEqual(ask_for_all(eu.pods[2]), {98})
+        stored = eu.pods[0].ask("limits.put", name="late", key="org", rate="1/s")
+        cluster.until("gossip has brought the limit to all",
+                      lambda: all(stored in pod.ask("limits.list") for pod in eu.running()), 20)
+
     def test_two_regions_join_over_tls_and_rotate_their_secrets(self):
         cap = "  - {name: cap, key: [org], algorithm: token_bucket, rate: 90/365d, scope: global, cap: loose}\n"
         shared = {"regions": {"eu": {"weight": 2}, "us": {"weight": 1}}, "limits": limits(100, cap), "ipv6": True,

@@ -26,6 +26,8 @@ secret: {existingSecret: "", key: secret, value: ""}
 gossip:
   # Where other nodes reach a pod, if not at its IP address, as "${POD_NAME}.eu.example.com".
   advertiseHost: ""
+  # Pods of this release dial each other's IP addresses, and only other regions use advertiseHost.
+  direct: false
   # A Service for the gossip port of each of the first `count` pods. ${POD_NAME} is replaced in the annotations.
   services: {count: 0, type: LoadBalancer, annotations: {}}
 

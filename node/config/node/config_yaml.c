@@ -1,7 +1,10 @@
 #include "node/config/node/config_yaml.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/minmax.h"
 #include "limiter/policy/amount_text.h"
 #include "limiter/policy/limit.h"
@@ -22,14 +25,32 @@ static bool read_name(const struct hr_config_value *value)
            hr_config_copy(value->member, text);
 }
 
-/* A host has the alphabet and the length of an attribute's name. */
+/* A host has the alphabet of an attribute's name, and the length of a DNS name. */
+static bool is_host(struct hr_span text)
+{
+    bool is_valid = text.bytes >= 1 && text.bytes <= HR_HOST_BYTES_MAX;
+    for (size_t i = 0; is_valid && i < text.bytes; i++) {
+        is_valid = hr_attribute_name_is_valid((struct hr_span){text.at + i, 1});
+    }
+    return is_valid;
+}
+
+/* Nodes only compare hosts, and gossip has room for 64 bytes. So a longer one becomes its start and a hash. */
 static bool read_host(const struct hr_config_value *value)
 {
     struct hr_span text;
-    return hr_config_text(value, &text) &&
-           (hr_attribute_name_is_valid(text) ||
-            hr_config_must_be(value, "1 to 64 of letters, 0-9, \"_\", \".\" and \"-\"")) &&
-           hr_config_copy(value->member, text);
+    if (!hr_config_text(value, &text)) {
+        return false;
+    }
+    if (!is_host(text)) {
+        return hr_config_must_be(value, "1 to 253 of letters, 0-9, \"_\", \".\" and \"-\"");
+    }
+    if (text.bytes <= HR_HOST_NAME_BYTES_MAX) {
+        return hr_config_copy(value->member, text);
+    }
+    (void)snprintf(value->member, HR_HOST_NAME_BYTES_MAX + 1, "%.47s-%016" PRIx64, text.at,
+                   hr_plain_hash(text.at, text.bytes, 0));
+    return true;
 }
 
 static bool read_workers(const struct hr_config_value *value)
@@ -227,6 +248,7 @@ static const struct hr_config_key cluster_keys[] = {
      .preset = 20 * HR_NS_PER_MS},
     {"bootstrap_expect", AT(bootstrap_expect), HR_KEY_AMOUNT(1, HR_JOINS_MAX)},
     {"layout", AT(layout), HR_KEY_CHOICE(layouts), .is_listed_last = true},
+    {"direct_gossip", AT(direct_gossip), HR_KEY_BOOL, .is_listed_last = true},
     {0},
 };
 

@@ -67,7 +67,7 @@ struct hr_node_config {
     char region[HR_CONFIG_NAME_BYTES_MAX + 1];
     char data[HR_CONFIG_PATH_BYTES_MAX + 1]; /* empty in --dev only: a fresh temporary folder */
     uint32_t workers;                        /* 1 to HR_WORKERS_MAX, or 0: as many as there are processors */
-    char host[HR_HOST_NAME_BYTES_MAX + 1];   /* what fails together with this node; empty: not known */
+    char host[HR_HOST_NAME_BYTES_MAX + 1];   /* what fails together with this node, shortened; empty: not known */
     uint32_t weight;                         /* its part of the region's counters, 1 to HR_WEIGHT_MAX */
     uint64_t shutdown_delay_ns;              /* after SIGTERM: how long it serves on while /readyz fails */
     bool watch;                              /* files that SIGHUP reloads are also reloaded when they change */
@@ -89,6 +89,7 @@ struct hr_node_config {
     bool has_call_deadline;    /* else it is longer while the region is healthy */
     uint64_t bootstrap_expect; /* nodes that must have met before they form a new region; 0: not given */
     enum hr_layout layout;
+    bool direct_gossip; /* gossip for the region's nodes goes to their RPC hosts */
 
     uint32_t region_count; /* 1 or more: this node's own is always among them */
     struct hr_region_config regions[HR_REGIONS_MAX];

@@ -11,6 +11,14 @@ endforeach()
 set_tests_properties(environment/zones PROPERTIES FIXTURES_REQUIRED released)
 headroom_label(slow environment/zones)
 
+foreach(case IN ITEMS Renewal LongNames Direct)
+  string(TOLOWER ${case} name)
+  add_test(NAME environment/gossip_${name}
+           COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/test_gossip.py" "${PROJECT_BINARY_DIR}" ${case})
+  set_tests_properties(environment/gossip_${name} PROPERTIES LABELS region TIMEOUT 300)
+endforeach()
+set_tests_properties(environment/gossip_longnames environment/gossip_direct PROPERTIES FIXTURES_REQUIRED released_0.3.0)
+
 # A dead flow is replaced within 10 s, which needs the machine to itself.
 add_test(NAME environment/connections_strict
          COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/test_connections.py" "${PROJECT_BINARY_DIR}"

@@ -5,10 +5,10 @@ import threading
 
 
 class Relay:
-    def __init__(self, host, target):
+    def __init__(self, host, target, port=0):
         """target: (host, port). Connections to self.port are led there."""
         self.target = target
-        self.server = socket.create_server((host, 0))
+        self.server = socket.create_server((host, port))
         self.port = self.server.getsockname()[1]
         self.heard = []  # of each connection: what was sent to the target, a bytearray
         self.told = []  # ... and what the target has sent back

@@ -23,6 +23,9 @@ cluster:
   name: {{ .Values.clusterName | quote }}
   join: {{ prepend .Values.join (printf "tcp://%s-nodes.%s.svc:7401" (include "headroom.name" .) .Release.Namespace) | toJson }}
   secret_file: /etc/headroom/secret/secret
+  {{- if .Values.gossip.direct }}
+  direct_gossip: true
+  {{- end }}
   {{- with (.Values.authKeys).keys }}
   {{- $_ := required "authKeys.keys needs authKeys.existingSecret" $.Values.authKeys.existingSecret }}
   auth_key_files:

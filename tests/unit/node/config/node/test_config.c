@@ -46,7 +46,7 @@ static const char full[] =
     "listen:    {rpc: \"0.0.0.0:7400\", gossip: \"tcp://0.0.0.0:7401\", http: \"127.0.0.1:7402\"}\n"
     "advertise: {rpc: \"10.0.0.1:7400\", gossip: \"tcp://[::1]:7401\"}\n"
     "cluster:   {name: prod, join: [\"tcp://10.0.0.1:7401\", \"tcp://us-1.example:7401\"], secret_file: /etc/s,\n"
-    "  call_deadline: 35ms, tls: {ca: ca.pem, certificate: /c.pem, key: k/key.pem}}\n"
+    "  call_deadline: 35ms, tls: {ca: ca.pem, certificate: /c.pem, key: k/key.pem}, direct_gossip: true}\n"
     "regions:   {eu: {weight: 2}, us: {}, ap: {weight: 1M}}\n"
     "limits:    limits.yaml\n"
     "memory:    {counters: 10M, leases: 1k, log_blocks: 2k, reserved: 128KiB, replies: 2M,\n"
@@ -77,6 +77,7 @@ static void every_key_is_read(void **state)
     assert_string_equal(config.tls.certificate, "/c.pem");
     assert_string_equal(config.tls.key, "k/key.pem");
     assert_int_equal(config.call_deadline_ns, 35000000);
+    assert_true(config.direct_gossip);
     assert_int_equal(config.join_count, 2);
     assert_address(&config.joins[0], "10.0.0.1", 7401);
     assert_address(&config.joins[1], "us-1.example", 7401);
@@ -95,6 +96,32 @@ static void every_key_is_read(void **state)
     assert_int_equal(config.log_format, HR_LOG_JSON);
     assert_int_equal(config.log_level_min, HR_LOG_DEBUG);
     assert_true(config.chaos);
+}
+
+/* A host of so many digits. */
+static bool parse_host(int bytes, int number, struct hr_node_config *ret_config)
+{
+    char text[400];
+    struct hr_problem problem;
+    (void)snprintf(text, sizeof(text), "node: {name: a, region: a, data: d, host: '%0*d'}", bytes, number);
+    return hr_node_config_parse(hr_span_of(text), "f", ret_config, &problem);
+}
+
+static void a_long_host_is_shortened_and_stays_distinct(void **state)
+{
+    (void)state;
+    static struct hr_node_config one, other;
+    assert_true(parse_host(64, 1, &one));
+    assert_int_equal(strspn(one.host, "0"), 63);
+    for (int bytes = 65; bytes <= 253; bytes += 188) {
+        assert_true(parse_host(bytes, 1, &one) && parse_host(bytes, 1, &other));
+        assert_string_equal(one.host, other.host);
+        assert_int_equal(strlen(one.host), 64);
+        assert_int_equal(strspn(one.host, "0"), 47);
+        assert_true(parse_host(bytes, 2, &other));
+        assert_string_not_equal(one.host, other.host);
+    }
+    assert_false(parse_host(254, 1, &one));
 }
 
 static void regions_keep_the_files_order_and_weights(void **state)
@@ -267,7 +294,7 @@ static const struct {
      "f:1:46"},
     {"node: {name: a, region: a, data: d, workers: ~}\n", "node.workers has no value", "f:1:46"},
     {"node: {name: a, region: a, data: d, host: a+}\n",
-     "node.host must be 1 to 64 of letters, 0-9, \"_\", \".\" and \"-\", not \"a+\"", "f:1:43"},
+     "node.host must be 1 to 253 of letters, 0-9, \"_\", \".\" and \"-\", not \"a+\"", "f:1:43"},
     {"node: {name: a, region: a, data: d, host: ~}\n", "node.host has no value", "f:1:43"},
     {"node: {name: a, region: a, data: d, weight: 0}\n", "node.weight must be from 1 to 1000000, not \"0\"", "f:1:45"},
     {"node: {name: a, region: a, data: d, weight: 1000001}\n", "node.weight must be from 1 to 1000000, not \"1000001\"",
@@ -532,6 +559,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_key_is_read),
+        cmocka_unit_test(a_long_host_is_shortened_and_stays_distinct),
         cmocka_unit_test(regions_keep_the_files_order_and_weights),
         cmocka_unit_test(a_node_may_have_several_workers),
         cmocka_unit_test(only_the_node_itself_must_be_given),
