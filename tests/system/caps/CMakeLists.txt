@@ -23,6 +23,15 @@ foreach(case IN ITEMS Rates Released Missing Corrected ClockStep Bursts)
   set_tests_properties(caps/rollouts_${name} PROPERTIES LABELS region TIMEOUT 600)
 endforeach()
 set_tests_properties(caps/rollouts_released PROPERTIES FIXTURES_REQUIRED released_0.3.0)
+foreach(case IN ITEMS Steps Larger Released)
+  string(TOLOWER ${case} name)
+  add_test(NAME caps/clocks_${name}
+           COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_region_clocks.py"
+                   "$<TARGET_FILE_DIR:headroomd>" ${case})
+  set_tests_properties(caps/clocks_${name} PROPERTIES LABELS region TIMEOUT 600)
+endforeach()
+set_tests_properties(caps/clocks_released PROPERTIES FIXTURES_REQUIRED released_0.3.0)
+headroom_label(slow caps/clocks_larger caps/clocks_released)
 add_test(NAME caps/loose_accuracy
          COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/loose_accuracy.py"
                  "$<TARGET_FILE_DIR:headroomd>")
