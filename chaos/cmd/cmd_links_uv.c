@@ -27,6 +27,8 @@ static const struct hr_help help = {
         "  cut NAME            nothing passes between the region and the others\n"
         "  mute NAME           nothing that the region sends reaches the others\n"
         "  deaf NAME           nothing that the others send reaches the region\n"
+        "  cut A B             nothing passes between these two regions\n"
+        "  cut-one-way A B     nothing that A sends reaches B\n"
         "  bandwidth 2Mbit/s   between two regions, each way (with --netns)\n"
         "  dead_flow NAME      one connection from the region loses all packets (with --netns)\n",
     .after = "Exit status: 2 wrong usage, an invalid file, or an address that cannot be bound;\n"

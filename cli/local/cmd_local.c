@@ -16,17 +16,17 @@
 
 static const struct hr_help help = {
     .before = "usage: headroom local [--regions NAMES] [--nodes N] [OPTION...]\n"
-              "       headroom local cut | mute | deaf | heal REGION --data DIR\n"
+              "       headroom local cut | cut-one-way | mute | deaf | heal REGION [PEER] --data DIR\n"
               "\n"
               "Starts a cluster on free loopback ports, one headroomd per node, and prints the addresses once\n"
               "all are ready. Ctrl-C stops the cluster. SIGHUP reloads the limits file on every node.\n"
               "\n"
-              "In a cluster started with --wan-delay, cut drops all traffic between REGION and the other\n"
-              "regions, mute drops only its outgoing traffic, deaf drops only its incoming traffic,\n"
-              "and heal restores both.\n",
+              "In a cluster started with --wan-delay, cut drops all traffic between REGION and PEER, or without\n"
+              "PEER all other regions. cut-one-way and mute drop only what REGION sends, deaf drops only what it\n"
+              "receives, and heal restores both directions.\n",
     .after = "Exit status: 0 stopped cleanly, 1 a node exited unexpectedly or had to be killed, 2 wrong usage or an\n"
              "invalid limits file, 3 a node did not come up.\n",
-    .subcommands = "cut mute deaf heal",
+    .subcommands = "cut cut-one-way mute deaf heal",
 };
 
 #define FILE_PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + 8)
@@ -148,22 +148,24 @@ static int run(const struct options *options)
     return status;
 }
 
-/* cut, mute, deaf or heal REGION: of a cluster that runs. */
+/* Cuts or heals links of a cluster that runs. */
 static int change_links(struct hr_operands operands, const struct options *options)
 {
     struct hr_problem problem;
     char path[FILE_PATH_BYTES];
     enum hr_local_cut cut;
     if (!hr_local_cut_find(operands.at[0], &cut)) {
-        return hr_cmd_usage("expected cut, mute, deaf or heal, not %s", operands.at[0]);
+        return hr_cmd_usage("expected cut, cut-one-way, mute, deaf or heal, not %s", operands.at[0]);
     }
-    if (operands.count != 2 || options->data == NULL) {
-        return hr_cmd_usage("local %s takes one REGION, and --data DIR", operands.at[0]);
+    if (operands.count < 2 || operands.count > 3 || options->data == NULL) {
+        return hr_cmd_usage("local %s takes one or two regions, and --data DIR", operands.at[0]);
     }
     if (snprintf(path, sizeof(path), "%s/links", options->data) > HR_CONFIG_PATH_BYTES_MAX) {
         return hr_cmd_usage("--data is too long");
     }
-    return hr_local_links_set(path, operands.at[1], cut, &problem) ? HR_EXIT_DONE : hr_cmd_fail(&problem);
+    bool is_set = operands.count == 2 ? hr_local_links_set(path, operands.at[1], cut, &problem)
+                                      : hr_local_links_set_pair(path, operands.at[1], cut, operands.at[2], &problem);
+    return is_set ? HR_EXIT_DONE : hr_cmd_fail(&problem);
 }
 
 /* --- options --- */

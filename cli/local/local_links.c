@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/span.h"
 #include "limiter/policy/amount_text.h"
 #include "node/text/file_bytes.h"
@@ -12,12 +13,17 @@
 #define FILE_BYTES_MAX ((size_t)64 * 1024)
 #define PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + 16)
 #define WORDS_MAX 4
+#define ONE_WAY "cut-one-way" /* the simulator's name for mute */
 
 static const char *const cut_words[] = {
     [HR_LOCAL_HEALED] = "heal", [HR_LOCAL_CUT] = "cut", [HR_LOCAL_MUTE] = "mute", [HR_LOCAL_DEAF] = "deaf"};
 
 static bool find_cut(struct hr_span word, enum hr_local_cut *ret_cut)
 {
+    if (hr_span_equal(word, HR_SPAN(ONE_WAY))) {
+        *ret_cut = HR_LOCAL_MUTE;
+        return true;
+    }
     for (enum hr_local_cut cut = HR_LOCAL_HEALED; cut <= HR_LOCAL_DEAF; cut++) {
         if (hr_span_equal(hr_span_of(cut_words[cut]), word)) {
             *ret_cut = cut;
@@ -30,6 +36,17 @@ static bool find_cut(struct hr_span word, enum hr_local_cut *ret_cut)
 bool hr_local_cut_find(const char *word, enum hr_local_cut *ret_cut)
 {
     return find_cut(hr_span_of(word), ret_cut);
+}
+
+void hr_local_cuts_change(struct hr_local_cuts *cuts, uint32_t region, enum hr_local_cut cut, uint32_t peer)
+{
+    hr_assert(region < HR_LOCAL_REGIONS_MAX && peer < HR_LOCAL_REGIONS_MAX);
+    if (cut != HR_LOCAL_DEAF) {
+        cuts->is_cut[region][peer] = cut != HR_LOCAL_HEALED;
+    }
+    if (cut != HR_LOCAL_MUTE) {
+        cuts->is_cut[peer][region] = cut != HR_LOCAL_HEALED;
+    }
 }
 
 void hr_local_links_write(const struct hr_local_plan *plan, const char *delay, FILE *out)
@@ -51,7 +68,8 @@ void hr_local_links_write(const struct hr_local_plan *plan, const char *delay, F
 bool hr_local_links_are_cut(const struct hr_local_links *links, uint32_t from, uint32_t to)
 {
     enum hr_local_cut sender = links->regions[from].cut, receiver = links->regions[to].cut;
-    return sender == HR_LOCAL_CUT || sender == HR_LOCAL_MUTE || receiver == HR_LOCAL_CUT || receiver == HR_LOCAL_DEAF;
+    return links->cuts.is_cut[from][to] || sender == HR_LOCAL_CUT || sender == HR_LOCAL_MUTE ||
+           receiver == HR_LOCAL_CUT || receiver == HR_LOCAL_DEAF;
 }
 
 bool hr_local_bandwidth_parse(struct hr_span text, uint64_t *ret_bits_per_s)
@@ -170,6 +188,18 @@ static bool read_cut(struct hr_local_links *links, const struct words *words)
     return region < links->region_count && find_cut(words->at[0], &links->regions[region].cut);
 }
 
+static bool read_pair(struct hr_local_links *links, const struct words *words)
+{
+    uint32_t region = find_region(links, words->at[1]), peer = find_region(links, words->at[2]);
+    enum hr_local_cut cut;
+    if (region == links->region_count || peer == links->region_count || region == peer ||
+        !find_cut(words->at[0], &cut)) {
+        return false;
+    }
+    hr_local_cuts_change(&links->cuts, region, cut, peer);
+    return true;
+}
+
 static bool read_dead_flow(struct hr_local_links *links, struct hr_span name)
 {
     uint32_t region = find_region(links, name);
@@ -207,7 +237,13 @@ static bool read_line(struct hr_local_links *links, struct hr_span line)
     if (is_word(&words, "region", 3)) {
         return read_region(links, &words);
     }
-    return is_word(&words, "relay", 4) ? read_relay(links, &words) : words.count == 2 && read_cut(links, &words);
+    if (is_word(&words, "relay", 4)) {
+        return read_relay(links, &words);
+    }
+    if (words.count == 3) {
+        return read_pair(links, &words);
+    }
+    return words.count == 2 && read_cut(links, &words);
 }
 
 bool hr_local_links_read(const char *path, struct hr_local_links *ret_links, struct hr_problem *ret_problem)
@@ -234,26 +270,38 @@ bool hr_local_links_read(const char *path, struct hr_local_links *ret_links, str
 
 /* --- changing --- */
 
-/* Entries that are to go: those with one of the words, and of this subject where there is one; and the one to come. */
+/* Which entries go and which come. Each member may be NULL. */
 struct change {
-    const char *const *words;
-    size_t word_count;
-    const char *subject;     /* NULL: any */
-    const char *word, *rest; /* word NULL: none comes */
+    const char *setting;                /* entries with this first word go */
+    const char *region;                 /* its cut from all other regions goes */
+    const struct hr_local_links *pairs; /* its cuts between pairs replace those of the file */
+    const char *word, *rest;            /* this entry comes */
 };
 
 static bool is_to_go(const struct change *change, struct hr_span line)
 {
     const struct words words = split(line);
-    if (words.count != 2 || (change->subject != NULL && !hr_span_equal(words.at[1], hr_span_of(change->subject)))) {
-        return false;
+    enum hr_local_cut cut;
+    if (!find_cut(words.at[0], &cut)) {
+        return change->setting != NULL && is_word(&words, change->setting, 2);
     }
-    for (size_t i = 0; i < change->word_count; i++) {
-        if (hr_span_equal(words.at[0], hr_span_of(change->words[i]))) {
-            return true;
+    if (words.count == 3) {
+        return change->pairs != NULL;
+    }
+    return change->region != NULL && hr_span_equal(words.at[1], hr_span_of(change->region));
+}
+
+static void write_pairs(const struct hr_local_links *links, FILE *out)
+{
+    for (uint32_t from = 0; from < links->region_count; from++) {
+        for (uint32_t to = 0; to < links->region_count; to++) {
+            bool is_both_ways = links->cuts.is_cut[to][from];
+            if (links->cuts.is_cut[from][to] && (!is_both_ways || from < to)) {
+                (void)fprintf(out, "%s %s %s\n", is_both_ways ? cut_words[HR_LOCAL_CUT] : ONE_WAY,
+                              links->regions[from].name, links->regions[to].name);
+            }
         }
     }
-    return false;
 }
 
 static void write_changed(struct hr_span text, const struct change *change, FILE *out)
@@ -266,6 +314,9 @@ static void write_changed(struct hr_span text, const struct change *change, FILE
     }
     if (change->word != NULL) {
         (void)fprintf(out, "%s %s\n", change->word, change->rest);
+    }
+    if (change->pairs != NULL) {
+        write_pairs(change->pairs, out);
     }
 }
 
@@ -301,27 +352,71 @@ static bool change_file(const char *path, const struct change *change, struct hr
     return is_changed;
 }
 
+static bool require_region(const char *path, const struct hr_local_links *links, const char *name, uint32_t *ret_region,
+                           struct hr_problem *problem)
+{
+    uint32_t region = find_region(links, hr_span_of(name));
+    if (region == links->region_count) {
+        hr_problem_what(problem, "the cluster has no region \"%.64s\"", name);
+        hr_problem_where(problem, "%s", path);
+        return false;
+    }
+    *ret_region = region;
+    return true;
+}
+
 bool hr_local_links_set(const char *path, const char *region, enum hr_local_cut cut, struct hr_problem *ret_problem)
 {
     struct hr_local_links links;
-    const struct change change = {.words = cut_words,
-                                  .word_count = sizeof(cut_words) / sizeof(cut_words[0]),
-                                  .subject = region,
-                                  .word = cut == HR_LOCAL_HEALED ? NULL : cut_words[cut],
-                                  .rest = region};
-    if (!hr_local_links_read(path, &links, ret_problem)) {
+    uint32_t own = 0;
+    if (!hr_local_links_read(path, &links, ret_problem) || !require_region(path, &links, region, &own, ret_problem)) {
         return false;
     }
-    if (find_region(&links, hr_span_of(region)) == links.region_count) {
-        hr_problem_what(ret_problem, "the cluster has no region \"%.64s\"", region);
+    if (cut != HR_LOCAL_HEALED) {
+        return change_file(path, &(struct change){.region = region, .word = cut_words[cut], .rest = region},
+                           ret_problem);
+    }
+    for (uint32_t peer = 0; peer < links.region_count; peer++) {
+        hr_local_cuts_change(&links.cuts, own, HR_LOCAL_HEALED, peer);
+    }
+    return change_file(path, &(struct change){.region = region, .pairs = &links}, ret_problem);
+}
+
+bool hr_local_links_set_pair(const char *path, const char *region, enum hr_local_cut cut, const char *peer,
+                             struct hr_problem *ret_problem)
+{
+    struct hr_local_links links;
+    uint32_t own = 0, other = 0;
+    if (!hr_local_links_read(path, &links, ret_problem) || !require_region(path, &links, region, &own, ret_problem) ||
+        !require_region(path, &links, peer, &other, ret_problem)) {
+        return false;
+    }
+    if (own == other) {
+        return hr_problem_set(ret_problem, path, "a link is between two different regions");
+    }
+
+    hr_local_cuts_change(&links.cuts, own, cut, other);
+    bool is_down = hr_local_links_are_cut(&links, own, other) || hr_local_links_are_cut(&links, other, own);
+    if (cut == HR_LOCAL_HEALED && is_down) {
+        const char *name = links.regions[own].cut != HR_LOCAL_HEALED ? region : peer;
+        hr_problem_what(ret_problem, "%s is cut off from all regions: heal %s alone", name, name);
         hr_problem_where(ret_problem, "%s", path);
         return false;
     }
-    return change_file(path, &change, ret_problem);
+    return change_file(path, &(struct change){.pairs = &links}, ret_problem);
+}
+
+bool hr_local_links_set_cuts(const char *path, const struct hr_local_cuts *cuts, struct hr_problem *ret_problem)
+{
+    struct hr_local_links links;
+    if (!hr_local_links_read(path, &links, ret_problem)) {
+        return false;
+    }
+    links.cuts = *cuts;
+    return change_file(path, &(struct change){.pairs = &links}, ret_problem);
 }
 
 bool hr_local_links_tune(const char *path, const char *what, const char *value, struct hr_problem *ret_problem)
 {
-    const struct change change = {.words = &what, .word_count = 1, .word = what, .rest = value};
-    return change_file(path, &change, ret_problem);
+    return change_file(path, &(struct change){.setting = what, .word = what, .rest = value}, ret_problem);
 }

@@ -12,6 +12,8 @@
  *   cut us                                 nothing passes between the region and the others, either way
  *   mute us                                nothing that the region sends reaches the others
  *   deaf us                                nothing that the others send reaches the region
+ *   cut eu us                              nothing passes between these two regions, either way
+ *   cut-one-way eu us                      nothing that the first sends reaches the second
  *   bandwidth 2Mbit/s                      between two regions, each way; only with --netns
  *   dead_flow us                           one of the region's connections loses all packets; only with --netns
  *
@@ -34,16 +36,32 @@
 
 enum hr_local_cut { HR_LOCAL_HEALED, HR_LOCAL_CUT, HR_LOCAL_MUTE, HR_LOCAL_DEAF };
 
-/* As written: "heal", "cut", "mute", "deaf". False: it is none of them. */
+/* As written: "heal", "cut", "mute" or its other name "cut-one-way", "deaf". False: it is none of them. */
 bool hr_local_cut_find(const char *word, enum hr_local_cut *ret_cut);
+
+/* The links between pairs of regions that are cut, by sender and then receiver. */
+struct hr_local_cuts {
+    bool is_cut[HR_LOCAL_REGIONS_MAX][HR_LOCAL_REGIONS_MAX];
+};
+
+/* Makes a region cut off, mute or deaf towards one peer, in addition to earlier cuts; or heals both directions. */
+void hr_local_cuts_change(struct hr_local_cuts *cuts, uint32_t region, enum hr_local_cut cut, uint32_t peer);
 
 /* Whether all could be written is for the caller to ask of `out`. */
 void hr_local_links_write(const struct hr_local_plan *plan, const char *delay, FILE *out);
 
 /* Cuts a region off in one of the ways, instead of any before, or heals it, in the links file at `path`: at once, or
- * not at all. Where it is so already nothing changes. False: *ret_problem says why. */
+ * not at all. Healing also ends its cuts with single regions. False: *ret_problem says why. */
 HR_MUST bool hr_local_links_set(const char *path, const char *region, enum hr_local_cut cut,
                                 struct hr_problem *ret_problem);
+
+/* Does hr_local_cuts_change in the same way. It refuses to heal a link that a whole region's cut would keep down. */
+HR_MUST bool hr_local_links_set_pair(const char *path, const char *region, enum hr_local_cut cut, const char *peer,
+                                     struct hr_problem *ret_problem);
+
+/* Replaces all cuts between pairs, in the same way. */
+HR_MUST bool hr_local_links_set_cuts(const char *path, const struct hr_local_cuts *cuts,
+                                     struct hr_problem *ret_problem);
 
 /* Sets "delay" or "loss", as the file has it, in the same way. */
 HR_MUST bool hr_local_links_tune(const char *path, const char *what, const char *value, struct hr_problem *ret_problem);
@@ -60,6 +78,7 @@ struct hr_local_links {
         enum hr_local_cut cut;
         bool has_dead_flow;
     } regions[HR_LOCAL_REGIONS_MAX];
+    struct hr_local_cuts cuts;
     struct hr_local_relay {
         uint32_t region;
         struct sockaddr_in from, to;

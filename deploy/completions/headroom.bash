@@ -97,7 +97,7 @@ _headroom() {
         [ "$COMP_CWORD" -ne 3 ] || mapfile -t COMPREPLY < <(compgen -W 'check read admin' -- "$word")
         ;;
     local:*)
-        [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W 'cut mute deaf heal' -- "$word")
+        [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W 'cut cut-one-way mute deaf heal' -- "$word")
         ;;
     region:*)
         [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W 'remove recover' -- "$word")

@@ -155,6 +155,14 @@ class Local(cli.Case):
             self.assertEqual(self.prints("local", what, region, "--data", "d"), "")
             self.assertEqual(self.read("d/links").splitlines(), lines + cuts)
         self.fails(2, 'the cluster has no region "u" (d/links)', "local", "cut", "u", "--data", "d")
+        for command, cuts in [("cut us eu", ["cut eu us"]), ("heal eu us", []),
+                              ("cut-one-way us eu", ["cut-one-way us eu"]), ("heal eu", []), ("cut us", ["cut us"])]:
+            self.assertEqual(self.prints("local", *command.split(), "--data", "d"), "")
+            self.assertEqual(self.read("d/links").splitlines(), lines + cuts)
+        for message, command in [('the cluster has no region "u"', "cut eu u"),
+                                 ("a link is between two different regions", "cut eu eu"),
+                                 ("us is cut off from all regions: heal us alone", "heal eu us")]:
+            self.fails(2, f"{message} (d/links)", "local", *command.split(), "--data", "d")
         self.assertEqual(cluster.end(signal.SIGINT), (0, ""))
 
     def test_a_region_that_is_cut_off_is_gone_for_the_others_but_not_for_itself_and_comes_back(self):
@@ -200,9 +208,11 @@ class Local(cli.Case):
             ("from 1 to 32 nodes in each of 2 regions (--nodes)", "--regions", "eu,us", "--nodes", "33"),
             ('a limit needs "rate", "quota", "slots" or "retry_when" (bad.yaml:1:10)', "--limits", "bad.yaml"),
             ("cannot make the folder: No such file or directory (no/such)", "--data", "no/such"),
-            ("expected cut, mute, deaf or heal, not eu (see headroom local --help)", "eu"),
-            ("local cut takes one REGION, and --data DIR (see headroom local --help)", "cut", "eu"),
-            ("local heal takes one REGION, and --data DIR (see headroom local --help)", "heal", "--data", "d"),
+            ("expected cut, cut-one-way, mute, deaf or heal, not eu (see headroom local --help)", "eu"),
+            ("local cut takes one or two regions, and --data DIR (see headroom local --help)", "cut", "eu"),
+            ("local heal takes one or two regions, and --data DIR (see headroom local --help)", "heal", "--data", "d"),
+            ("local cut takes one or two regions, and --data DIR (see headroom local --help)", "cut", "eu", "us", "ap",
+             "--data", "d"),
             ("--wan-delay must be a time from 1ms to 10s, as 80ms (see headroom local --help)", "--wan-delay", "80"),
             ("--wan-delay must be a time from 1ms to 10s, as 80ms (see headroom local --help)", "--wan-delay", "11s"),
         ]:

@@ -113,6 +113,34 @@ static void a_region_is_in_one_way_cut_off_at_most(void **state)
     }
 }
 
+static void a_link_is_cut_in_each_direction_and_healed_with_either_of_its_regions(void **state)
+{
+    static const struct {
+        const char *region, *peer;
+        enum hr_local_cut cut;
+        bool is_eu_to_us, is_us_to_eu;
+    } rows[] = {
+        {"eu", "us", HR_LOCAL_CUT, true, true},    {"us", "eu", HR_LOCAL_HEALED, false, false},
+        {"us", "eu", HR_LOCAL_MUTE, false, true},  {"us", "eu", HR_LOCAL_DEAF, true, true},
+        {"ap", NULL, HR_LOCAL_HEALED, true, true}, {"us", NULL, HR_LOCAL_HEALED, false, false},
+    };
+    static const char text[] = GOOD "region ap 127.0.3.1\n";
+    const struct folder *folder = *state;
+    write_file(folder->links, text, strlen(text));
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        struct hr_problem problem;
+        assert_true(rows[i].peer != NULL
+                        ? hr_local_links_set_pair(folder->links, rows[i].region, rows[i].cut, rows[i].peer, &problem)
+                        : hr_local_links_set(folder->links, rows[i].region, rows[i].cut, &problem));
+        must_read(folder);
+        assert_int_equal(hr_local_links_are_cut(&links, 0, 1), rows[i].is_eu_to_us);
+        assert_int_equal(hr_local_links_are_cut(&links, 1, 0), rows[i].is_us_to_eu);
+        for (uint32_t other = 0; other < 2; other++) {
+            assert_false(hr_local_links_are_cut(&links, other, 2) || hr_local_links_are_cut(&links, 2, other));
+        }
+    }
+}
+
 static void delay_and_loss_are_set_anew(void **state)
 {
     const struct folder *folder = *state;
@@ -152,6 +180,9 @@ static void a_line_that_is_no_entry_is_told_by_its_number(void **state)
         "relay us 1 2",
         "relay us 127.0.2.1:1 host:2",
         "cut us us",
+        "cut us ap",
+        "cut-one-way eu us eu",
+        "sever eu us",
         "relay us 127.0.2.1:1 127.0.2.1:2 x y",
         "",
     };
@@ -202,6 +233,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(what_a_plan_writes_is_read_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_region_is_in_one_way_cut_off_at_most, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_link_is_cut_in_each_direction_and_healed_with_either_of_its_regions, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(delay_and_loss_are_set_anew, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_unknown_region_changes_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_line_that_is_no_entry_is_told_by_its_number, set_up, tear_down),
