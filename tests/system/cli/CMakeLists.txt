@@ -1,7 +1,7 @@
 # The command from outside. Each script is one test: python3 SCRIPT HEADROOM SOURCE_DIR.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 foreach(subject IN ITEMS config usage daemon replay logs policy tables client completion readme guides local init
-                         status runbook introduction)
+                         status runbook introduction notify)
   add_test(NAME cli/${subject}
            COMMAND "${Python3_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py"
                    $<TARGET_FILE:headroom> "${PROJECT_SOURCE_DIR}")
