@@ -37,8 +37,10 @@ enum {
     HR_LEVEL_FIRST_USE = 5,   /* `starts: first_use` is refused */
     HR_LEVEL_REFUND_ON = 5,   /* refund_on is refused */
 
-    HR_LEVEL_WRITTEN_PATH = 6, /* all nodes ignore written_path and written_full_path */
-    HR_LEVEL_INTEGER = 6,      /* an attribute with `type: integer` is refused */
+    HR_LEVEL_WRITTEN_PATH = 6,   /* all nodes ignore written_path and written_full_path */
+    HR_LEVEL_INTEGER = 6,        /* an attribute with `type: integer` is refused */
+    HR_LEVEL_WARN_LEFT = 6,      /* warn_left is refused */
+    HR_LEVEL_WARN_IN_SHADOW = 6, /* warn_in_shadow is refused */
 };
 
 #endif

@@ -21,7 +21,7 @@ static inline const char *hr_accuracy_name(enum hr_accuracy accuracy)
 }
 
 #define HR_ROW_LEVEL_MASK 7U
-_Static_assert(HR_WARN_LEVELS_MAX <= HR_ROW_LEVEL_MASK, "a row has three bits for a level of warn_at");
+_Static_assert(HR_WARN_LEVELS_MAX <= HR_ROW_LEVEL_MASK, "a row has three bits for a warning level");
 
 /* One limit that the request touched, in a decision or in a reading (adjust/reading.h). */
 struct hr_row {
@@ -36,8 +36,8 @@ struct hr_row {
     bool is_shadow;    /* in shadow for this key, whatever the limit's mode: see hr_row_mode */
     bool has_capacity; /* `capacity` replaces the limit's own: see hr_row_capacity */
     union {
-        struct {                    /* each level is the number of those in warn_at that are reached */
-            uint8_t warning : 3;    /* with the request's cost; 0 unless it admits */
+        struct {                    /* each level is the number of the limit's warn_levels that are reached */
+            uint8_t warning : 3;    /* with the request's cost; 0 unless it admits, or counts that cost in shadow */
             uint8_t reached : 3;    /* without that cost, and without presumed usage */
             uint8_t is_inexact : 1; /* `warning` rests on presumed usage, a penalty or a fallback's view */
         };
@@ -126,13 +126,20 @@ static inline uint64_t hr_row_capacity(const struct hr_row *row)
     return row->has_capacity ? row->capacity : row->limit->rule.capacity;
 }
 
-/* The level that the key has truly reached, in whole percent. 0 if the limit has no such level, as when the owner has
- * other limits. */
+/* The level that the key has truly reached, in whole percent of its capacity. 0 if the limit has no such level, as when
+ * the owner has other limits. */
 static inline uint8_t hr_row_warning_percent(const struct hr_row *row)
 {
     const uint32_t level = row->is_inexact ? row->reached : row->warning;
-    return (uint8_t)(level > 0 && level <= row->limit->warn_count ? row->limit->warn_ppm[level - 1] / (HR_PPM / 100)
-                                                                  : 0);
+    if (level == 0 || level > row->limit->warn_count) {
+        return 0;
+    }
+    const uint64_t value = row->limit->warn_levels[level - 1];
+    if (!row->limit->has_warn_left) {
+        return (uint8_t)(value / (HR_PPM / 100));
+    }
+    const uint64_t capacity = hr_row_capacity(row);
+    return (uint8_t)(value < capacity ? (capacity - value) * 100 / capacity : 0);
 }
 
 /* True if the row has a window, over which its units return one by one. */

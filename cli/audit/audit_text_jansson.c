@@ -149,6 +149,18 @@ static void print_change(FILE *out, json_t *entry)
     print_json(out, "\n    ", json_object_get(entry, "limit"));
 }
 
+static void print_threshold(FILE *out, const json_t *entry)
+{
+    print_field(out, "limit ", entry, "name");
+    if (json_object_get(entry, "left") != NULL) {
+        (void)fprintf(out, " has reached %.0f left of %.0f", number_of(entry, "left"), number_of(entry, "limit"));
+    } else {
+        (void)fprintf(out, " has reached %g%% of %.0f", number_of(entry, "percent"), number_of(entry, "limit"));
+    }
+    print_field(out, " in ", entry, "mode");
+    print_field(out, ", id ", entry, "id");
+}
+
 void hr_audit_print(FILE *out, struct hr_span line, const struct hr_params *asked)
 {
     json_t *entry = json_loadb(line.at, line.bytes, 0, NULL);
@@ -164,9 +176,7 @@ void hr_audit_print(FILE *out, struct hr_span line, const struct hr_params *aske
     } else if (strcmp(event, "change") == 0) {
         print_change(out, entry);
     } else if (strcmp(event, "threshold") == 0) {
-        print_field(out, "limit ", entry, "name");
-        (void)fprintf(out, " has reached %g%% of %.0f", number_of(entry, "percent"), number_of(entry, "limit"));
-        print_field(out, ", id ", entry, "id");
+        print_threshold(out, entry);
         print_attributes(out, entry, asked);
     } else if (strcmp(event, "lost") == 0) {
         (void)fprintf(out, "%.0f entries are missing", number_of(entry, "missing"));

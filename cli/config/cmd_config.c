@@ -71,7 +71,7 @@ static struct hr_limits_file *read_limits(const char *path, const struct hr_node
     hr_notes_add_limits(notes, file, region_count);
     for (uint32_t i = 0; node != NULL && !node->audit.is_on && i < file->limit_count; i++) {
         if (file->limits[i].warn_count > 0) {
-            hr_notes_add(notes, "a limit has warn_at, but with audit: false no threshold is logged");
+            hr_notes_add(notes, "a limit has warn_at or warn_left, but with audit: false no threshold is logged");
             break;
         }
     }

@@ -14,13 +14,6 @@
 #include "limiter/decide/wait.h"
 #include "limiter/memory/room.h"
 
-/* A quota in shadow also counts what it would have denied, because that was spent and may go on a bill. */
-static bool counts_excess(const struct hr_touched *touched)
-{
-    return touched->mode == HR_SHADOW && hr_algorithm_has_calendar(touched->version->rule.algorithm) &&
-           hr_model_allows_debt(touched->version) && touched->state->quota.used + touched->cost <= HR_COST_MAX;
-}
-
 /* Charges an admitted request to each counter that it fits: all enforced ones, and each shadow one as if it were
  * enforced. */
 static enum hr_err charge_all(struct hr_limiter *limiter, struct hr_resolved *resolved,
@@ -30,7 +23,7 @@ static enum hr_err charge_all(struct hr_limiter *limiter, struct hr_resolved *re
     bool any = false;
     for (uint32_t i = 0; i < resolved->count; i++) {
         struct hr_touched *touched = &resolved->at[i];
-        touched->is_charged = (touched->fits || counts_excess(touched)) && touched->cost > 0;
+        touched->is_charged = (touched->fits || hr_model_counts_excess(touched)) && touched->cost > 0;
         any |= touched->is_charged;
     }
     if (!any) {

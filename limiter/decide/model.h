@@ -126,6 +126,13 @@ static inline bool hr_model_allows_debt(const struct hr_version *version)
     return !hr_version_is_strict(version);
 }
 
+/* A quota in shadow also counts what it would have denied, because that was spent and may go on a bill. */
+static inline bool hr_model_counts_excess(const struct hr_touched *touched)
+{
+    return touched->mode == HR_SHADOW && hr_algorithm_has_calendar(touched->version->rule.algorithm) &&
+           hr_model_allows_debt(touched->version) && touched->state->quota.used + touched->cost <= HR_COST_MAX;
+}
+
 /* Charges an up-to-date cell of a model that allows debt, whether the units fit or not, without waiting for the store.
  */
 static inline void hr_model_book(struct hr_limiter *limiter, struct hr_cell *cell, uint64_t units, enum hr_mode mode,

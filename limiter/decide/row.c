@@ -215,27 +215,36 @@ void hr_row_report(const struct hr_limiter *limiter, const struct hr_touched *to
     }
 }
 
-/* --- the levels of warn_at --- */
+/* --- the levels of warn_at and warn_left --- */
 
-/* A counter that denies for lack of room counts as full once no more than one such part is left. Before that, one
- * large cost must not announce the end of a quota. */
+/* For warn_at, a counter that denies for lack of room counts as full once no more than one such part is left. Before
+ * that, one large cost must not announce the end of a quota. A level of warn_left states a balance, which must be true.
+ */
 #define FULL_PARTS 10
+
+static bool is_at_level(const struct hr_limit *limit, uint8_t index, uint64_t capacity, uint64_t used)
+{
+    const uint64_t value = limit->warn_levels[index];
+    if (limit->has_warn_left) {
+        return used + value >= capacity;
+    }
+    return hr_u128_le(hr_u128_mul(capacity, value), hr_u128_mul(used, HR_PPM));
+}
 
 uint8_t hr_row_level(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, uint64_t cost)
 {
     uint64_t used = capacity + cost;
     uint8_t level = 0;
     (void)hr_subtract(&used, remaining);
-    while (level < limit->warn_count &&
-           hr_u128_le(hr_u128_mul(capacity, limit->warn_ppm[level]), hr_u128_mul(used, HR_PPM))) {
+    while (level < limit->warn_count && is_at_level(limit, level, capacity, used)) {
         level++;
     }
-    return level;
+    return level > 0 && hr_limit_level_applies(limit, level - 1U, capacity) ? level : 0;
 }
 
 uint8_t hr_row_reached(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, bool lacks_room)
 {
-    const bool is_full = lacks_room && remaining <= capacity / FULL_PARTS;
+    const bool is_full = lacks_room && !limit->has_warn_left && remaining <= capacity / FULL_PARTS;
     return hr_row_level(limit, capacity, is_full ? 0 : remaining, 0);
 }
 
@@ -251,8 +260,9 @@ HR_APART static void judge_levels(struct hr_limiter *limiter, const struct hr_to
     hr_row_report(limiter, touched, context, &before);
     const uint64_t capacity = before.has_capacity ? before.capacity : touched->version->rule.capacity;
     const uint64_t presumed = hr_model_presumed(limiter, touched, context);
-    const bool lacks_room = !row->allowed && !row->wants_share;
-    if (touched->fits) {
+    const bool is_excess = !row->allowed && touched->limit->warn_in_shadow && hr_model_counts_excess(touched);
+    const bool lacks_room = !row->allowed && !row->wants_share && !is_excess;
+    if (touched->fits || is_excess) {
         row->warning = hr_row_level(touched->limit, capacity, before.remaining, touched->cost) & HR_ROW_LEVEL_MASK;
     }
     const bool is_reduced = touched->penalty.to_ppm != 0;

@@ -21,10 +21,11 @@ void hr_row_report(const struct hr_limiter *limiter, const struct hr_touched *to
 int64_t hr_row_add_jitter(const struct hr_limit *limit, struct hr_id128 counter, const struct hr_tally *tally,
                           int64_t wait_ms, hr_ns now);
 
-/* How many levels of warn_at a counter that has `remaining` of `capacity` reaches with `cost`. */
+/* How many of its limit's warn_levels a counter that has `remaining` of `capacity` reaches with `cost`. 0 if none of
+ * those applies (hr_limit_level_applies). */
 uint8_t hr_row_level(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, uint64_t cost);
 
-/* The same without a cost. A nearly full counter that denies a request for lack of room has reached them all. */
+/* The same without a cost. A nearly full counter that denies for lack of room has reached all levels of warn_at. */
 uint8_t hr_row_reached(const struct hr_limit *limit, uint64_t capacity, uint64_t remaining, bool lacks_room);
 
 /* After a `charge`: a row for each counter, with `reached` and its numbers. No rows if none has reached a level. */

@@ -174,8 +174,12 @@ struct hr_limit {
     bool has_canary;
     uint32_t canary_ppm; /* if has_canary: the fraction of keys that is enforced, 0 to HR_PPM */
     uint32_t warn_count;
-    uint32_t warn_ppm[HR_WARN_LEVELS_MAX]; /* the levels of warn_at, ascending: 1 to HR_PPM */
-    uint32_t jitter_ppm;                   /* 0 to HR_PPM */
+    /* In the order in which a key reaches them. For warn_at, parts of the capacity: 1 to HR_PPM, ascending. For
+     * warn_left, units: 0 to HR_COST_MAX, descending. */
+    uint64_t warn_levels[HR_WARN_LEVELS_MAX];
+    bool has_warn_left;  /* the levels are those of warn_left, not of warn_at */
+    bool warn_in_shadow; /* a key in shadow gets notices too */
+    uint32_t jitter_ppm; /* 0 to HR_PPM */
     uint16_t cost_count, override_count;
     const struct hr_cost *costs;           /* the first match applies; without one, the request's cost */
     const struct hr_override *overrides;   /* the first match applies */
@@ -199,6 +203,12 @@ static inline bool hr_limit_is_loose(const struct hr_limit *limit)
 static inline bool hr_limit_is_strict(const struct hr_limit *limit)
 {
     return limit->scope == HR_SCOPE_GLOBAL && limit->cap == HR_CAP_STRICT;
+}
+
+/* False for a level of warn_left that a key with this capacity would have reached before it spends anything. */
+static inline bool hr_limit_level_applies(const struct hr_limit *limit, uint32_t index, uint64_t capacity)
+{
+    return !limit->has_warn_left || limit->warn_levels[index] < capacity;
 }
 
 /* A limit that has applied to none of so many requests is noted as unused. */

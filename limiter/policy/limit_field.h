@@ -49,7 +49,7 @@
     X(HR_FIELD_COST, "cost", limit->cost_count > 0, CUSTOM, .is_hot = true)                                            \
     X(HR_FIELD_OVERRIDES, "overrides", limit->override_count > 0, CUSTOM, .is_hot = true,                              \
       .not_strict = "its amount is divided among the regions in advance, and cannot depend on the request")            \
-    X(HR_FIELD_WARN_AT, "warn_at", limit->warn_count > 0, CUSTOM, .is_hot = true)                                      \
+    X(HR_FIELD_WARN_AT, "warn_at", limit->warn_count > 0 && !limit->has_warn_left, CUSTOM, .is_hot = true)             \
     X(HR_FIELD_JITTER, "jitter", limit->jitter_ppm > 0, PERCENT(jitter_ppm), .is_hot = true)                           \
     X(HR_FIELD_CANARY, "canary", limit->has_canary, PERCENT(canary_ppm))                                               \
     X(HR_FIELD_PENALTY, "penalty", limit->penalty != NULL, CUSTOM)                                                     \
@@ -82,7 +82,9 @@
       .parameter_of = HR_HAS_CALENDAR, .is_fast = true,                                                                \
       .not_strict = "no region knows what all regions together have spent")                                            \
     X(HR_FIELD_STARTS, "starts", limit->rule.starts != HR_STARTS_CLOCK, CHOICE(rule.starts, "clock", "first_use"))     \
-    X(HR_FIELD_REFUND_ON, "refund_on", limit->refund_on != NULL, CUSTOM)
+    X(HR_FIELD_REFUND_ON, "refund_on", limit->refund_on != NULL, CUSTOM)                                               \
+    X(HR_FIELD_WARN_LEFT, "warn_left", limit->has_warn_left, CUSTOM, .is_hot = true)                                   \
+    X(HR_FIELD_WARN_IN_SHADOW, "warn_in_shadow", limit->warn_in_shadow, BOOL(warn_in_shadow), .is_hot = true)
 /* clang-format on */
 
 enum hr_limit_field {

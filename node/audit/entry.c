@@ -1,5 +1,7 @@
 #include "node/audit/entry.h"
 
+#include "base/assert.h"
+#include "base/u128.h"
 #include "rpc/api/hex.h"
 #include "rpc/msgpack/json_out.h"
 
@@ -176,15 +178,20 @@ static void put_numbers(const struct hr_row *row, struct hr_packer *out)
     put_id(row->counter, out);
 }
 
+static void put_mode(const struct hr_row *row, struct hr_packer *out)
+{
+    if (hr_row_mode(row) == HR_SHADOW) {
+        HR_JSON_PUT(out, ",\"mode\":\"shadow\"");
+    }
+}
+
 static void put_row(const struct hr_row *row, struct hr_packer *out)
 {
     HR_JSON_PUT(out, "{\"name\":");
     hr_json_name(out, row->limit->name);
     HR_JSON_PUT(out, ",\"allowed\":");
     hr_json_bool(out, row->allowed);
-    if (hr_row_mode(row) == HR_SHADOW) {
-        HR_JSON_PUT(out, ",\"mode\":\"shadow\"");
-    }
+    put_mode(row, out);
     put_numbers(row, out);
     hr_pack_byte(out, '}');
 }
@@ -264,6 +271,17 @@ void hr_entry_decision(struct hr_entry_author *author, const struct hr_observati
     HR_JSON_PUT(out, "]}\n");
 }
 
+/* The part of the capacity that is spent at the level. It is rounded down, so that 100 % means that nothing is left. */
+static uint64_t spent_ppm_of(const struct hr_threshold *threshold)
+{
+    if (!threshold->row->limit->has_warn_left) {
+        return threshold->level;
+    }
+    const uint64_t capacity = hr_row_capacity(threshold->row);
+    hr_assert(threshold->level < capacity);
+    return hr_u128_div(hr_u128_mul(capacity - threshold->level, HR_PPM), capacity).lo;
+}
+
 void hr_entry_threshold(struct hr_entry_author *author, const struct hr_threshold *threshold, struct hr_wall at,
                         struct hr_packer *out)
 {
@@ -271,9 +289,14 @@ void hr_entry_threshold(struct hr_entry_author *author, const struct hr_threshol
     HR_JSON_PUT(out, ",\"id\":");
     put_id(threshold->id, out);
     HR_JSON_PUT(out, ",\"percent\":");
-    hr_json_millionths(out, (int64_t)threshold->level_ppm * 100);
+    hr_json_millionths(out, (int64_t)spent_ppm_of(threshold) * 100);
+    if (threshold->row->limit->has_warn_left) {
+        HR_JSON_PUT(out, ",\"left\":");
+        hr_json_whole(out, threshold->level);
+    }
     HR_JSON_PUT(out, ",\"name\":");
     hr_json_name(out, threshold->row->limit->name);
+    put_mode(threshold->row, out);
     put_numbers(threshold->row, out);
     hr_entry_attributes(author, threshold->staged->attributes, threshold->staged->attribute_count, out);
     HR_JSON_PUT(out, "}\n");

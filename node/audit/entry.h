@@ -50,10 +50,10 @@ struct hr_change {
 
 void hr_entry_decision(struct hr_entry_author *author, const struct hr_observation *observation, struct hr_packer *out);
 
-/* One level of warn_at that a counter has reached. */
+/* One level of warn_at or warn_left that a counter has reached. */
 struct hr_threshold {
     struct hr_id128 id; /* thresholds.h */
-    uint32_t level_ppm;
+    uint64_t level;     /* one of the limit's warn_levels that applies to the row */
     const struct hr_row *row;
     const struct hr_staged *staged; /* the attributes of the request that found it so */
 };

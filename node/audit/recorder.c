@@ -41,9 +41,13 @@ static void observe(void *user, const struct hr_observation *observation)
 static void observe_reached(void *user, const struct hr_reached *reached)
 {
     struct hr_recorder *recorder = user;
-    for (uint32_t level = 0; level < reached->level_count; level++) {
-        struct hr_threshold threshold = {.level_ppm = reached->row->limit->warn_ppm[level], .row = reached->row};
-        threshold.id = hr_threshold_id(reached->row, threshold.level_ppm, reached->now);
+    const struct hr_row *row = reached->row;
+    for (uint32_t index = 0; index < reached->level_count; index++) {
+        if (!hr_limit_level_applies(row->limit, index, hr_row_capacity(row))) {
+            continue;
+        }
+        struct hr_threshold threshold = {.level = row->limit->warn_levels[index], .row = row};
+        threshold.id = hr_threshold_id(row, threshold.level, reached->now);
         if (hr_thresholds_has(&recorder->logged, threshold.id)) {
             continue;
         }

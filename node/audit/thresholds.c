@@ -11,6 +11,9 @@
 /* The calendar periods of all time zones end on a quarter of an hour. */
 #define CALENDAR_STEP_MS (15 * MINUTE_MS)
 
+/* Keeps a level of warn_left apart from one of warn_at with the same number. */
+#define LEFT_BIT (UINT64_C(1) << 63)
+
 /* The multiple of step_ms that is nearest to the end of the row's period. Rounding absorbs the time that the row has
  * travelled, and the difference between two nodes' clocks. */
 static int64_t rounded_end(const struct hr_row *row, int64_t now_ns, int64_t step_ms)
@@ -35,11 +38,11 @@ static int64_t period_of(const struct hr_row *row, struct hr_now now)
 }
 
 /* Receivers store ids, so this must never change. The counter's id is a keyed hash already. */
-struct hr_id128 hr_threshold_id(const struct hr_row *row, uint32_t level_ppm, struct hr_now now)
+struct hr_id128 hr_threshold_id(const struct hr_row *row, uint64_t level, struct hr_now now)
 {
     uint8_t bytes[24];
     struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
-    hr_le_write_u64(&out, level_ppm);
+    hr_le_write_u64(&out, row->limit->has_warn_left ? level | LEFT_BIT : level);
     hr_le_write_i64(&out, period_of(row, now));
     hr_le_write_u64(&out, hr_algorithm_has_calendar(row->limit->rule.algorithm) ? hr_row_capacity(row) : 0);
     return (struct hr_id128){hr_plain_hash(bytes, sizeof(bytes), row->counter.hi),

@@ -19,8 +19,8 @@ struct hr_thresholds {
     uint64_t sets[HR_THRESHOLD_SETS][HR_THRESHOLD_WAYS]; /* half of each id, the newest first */
 };
 
-/* The id for one level of a row that has its numbers. */
-struct hr_id128 hr_threshold_id(const struct hr_row *row, uint32_t level_ppm, struct hr_now now);
+/* The id for a row that has its numbers, and one of its limit's warn_levels. */
+struct hr_id128 hr_threshold_id(const struct hr_row *row, uint64_t level, struct hr_now now);
 
 bool hr_thresholds_has(const struct hr_thresholds *thresholds, struct hr_id128 id);
 void hr_thresholds_add(struct hr_thresholds *thresholds, struct hr_id128 id);

@@ -114,7 +114,11 @@ static void pack_warn_levels(struct hr_packer *packer, const struct hr_limit *li
         hr_pack_array(packer, limit->warn_count);
     }
     for (uint32_t i = 0; i < limit->warn_count; i++) {
-        pack_percent(packer, limit->warn_ppm[i]);
+        if (limit->has_warn_left) {
+            hr_pack_whole(packer, limit->warn_levels[i]);
+        } else {
+            pack_percent(packer, (uint32_t)limit->warn_levels[i]);
+        }
     }
 }
 
@@ -450,6 +454,7 @@ static void put_field(struct map *map, const struct hr_limit *limit, enum hr_lim
         put_overrides(map, limit);
         break;
     case HR_FIELD_WARN_AT:
+    case HR_FIELD_WARN_LEFT:
         pack_warn_levels(put_key(map, key), limit);
         break;
     case HR_FIELD_REFUND_ON:

@@ -164,8 +164,9 @@ static void warn_of_audited(const struct hr_control *control)
         const char *what = "a limit or rule has audit: true, but the node file says audit: false";
         hr_control_log(control, HR_LOG_WARN, "not_audited", HR_LOG_FIELDS(hr_log_text("what", hr_span_of(what))));
     }
-    if (hr_has_warn_at(set)) {
-        const char *what = "a limit has warn_at, but the node file says audit: false, so no threshold is logged";
+    if (hr_has_warn_levels(set)) {
+        const char *what =
+            "a limit has warn_at or warn_left, but the node file says audit: false, so no threshold is logged";
         hr_control_log(control, HR_LOG_WARN, "not_audited", HR_LOG_FIELDS(hr_log_text("what", hr_span_of(what))));
     }
 }

@@ -21,7 +21,7 @@ bool hr_has_audited_rule(const struct hr_limit_set *set)
     return has;
 }
 
-bool hr_has_warn_at(const struct hr_limit_set *set)
+bool hr_has_warn_levels(const struct hr_limit_set *set)
 {
     bool has = false;
     for (uint32_t i = 0; i < set->limit_count; i++) {
@@ -37,7 +37,7 @@ static void find_audited(struct hr_observers *observers)
         is_wanted |= observers->at[i].wants_audited;
         wants_levels |= observers->at[i].observe_reached != NULL;
     }
-    observers->watches_levels = wants_levels && hr_has_warn_at(observers->set);
+    observers->watches_levels = wants_levels && hr_has_warn_levels(observers->set);
     observers->audits_limits = is_wanted && hr_has_audited_limit(observers->set);
     observers->audits_rules = is_wanted && hr_has_audited_rule(observers->set);
 }
@@ -155,11 +155,14 @@ void hr_observers_report(struct hr_observers *observers, const struct hr_final_d
     }
 }
 
-/* A request's cost counts only if it was charged. A shadow limit tells no customer anything. */
+/* A request's cost counts only if it was charged. By default, a limit on trial tells no customer anything. */
 static uint32_t level_count_of(const struct hr_row *row, bool is_charged)
 {
-    const uint32_t before = row->reached, after = is_charged && row->allowed && !row->is_inexact ? row->warning : 0;
-    return hr_row_mode(row) == HR_SHADOW ? 0 : hr_min(hr_max(before, after), row->limit->warn_count);
+    if (hr_row_mode(row) == HR_SHADOW && !row->limit->warn_in_shadow) {
+        return 0;
+    }
+    const uint32_t before = row->reached, after = is_charged && !row->is_inexact ? row->warning : 0;
+    return hr_min(hr_max(before, after), row->limit->warn_count);
 }
 
 void hr_observers_report_levels(struct hr_observers *observers, const struct hr_params *params,

@@ -45,7 +45,7 @@ struct hr_sample_rates {
     uint32_t admitted_ppm, denied_ppm;
 };
 
-/* A counter that has reached a level of its warn_at. */
+/* A counter that has reached a level of its warn_at or warn_left. */
 struct hr_reached {
     const struct hr_row *row; /* with its numbers */
     uint32_t level_count;     /* it has reached so many, the lowest first */
@@ -74,7 +74,7 @@ struct hr_observers {
     struct hr_sample_rates highest;   /* of all observers */
     uint32_t values_ppm;              /* the highest rate at which filled-in rows are wanted */
     bool audits_limits, audits_rules; /* the set has audited ones, and an observer wants them */
-    bool watches_levels;              /* the same for warn_at */
+    bool watches_levels;              /* the same for warn_at and warn_left */
     uint32_t count;
     struct hr_observer at[HR_OBSERVERS_MAX];
     const struct hr_limit_set *set;
@@ -101,7 +101,7 @@ void hr_observers_load(struct hr_observers *observers, const struct hr_limit_set
 
 bool hr_has_audited_limit(const struct hr_limit_set *set);
 bool hr_has_audited_rule(const struct hr_limit_set *set);
-bool hr_has_warn_at(const struct hr_limit_set *set);
+bool hr_has_warn_levels(const struct hr_limit_set *set);
 
 /* The next request's draw, below HR_PPM. It stays the same until hr_observers_use_draw. */
 static inline uint32_t hr_observers_draw(const struct hr_observers *observers)

@@ -29,6 +29,8 @@ VALIDATOR = jsonschema.Draft7Validator(SCHEMA)
 RATES = ["100/min", "100/minute", "100/second", "100/hour", "1000/day", "100 per minute", "5 per 15 minutes", "100/10s",
          "10r/s", "1 per 1h30m", "0.5/s", "1.5k/s", "10K/s", "10MB/s", "1_000/s", "0/s"]
 GOOD_LIMITS = [f"rate: {rate}" for rate in RATES] + [
+    "quota: 1/d, warn_left: 0", "quota: 1/d, warn_left: [0, 1k], warn_in_shadow: true",
+    "quota: 1/d, warn_in_shadow: false",
     "quota: 1/d", "slots: 2k", "rate: 1/s, key: userId, algorithm: Token-Bucket, description: why",
     "rate: 1/s, when: {a: {not: [1, true, {not: x}, {cidr: '::/0'}, {above: -0.5, at_most: 2k}]}}"]
 BAD_LIMITS = [
@@ -38,7 +40,8 @@ BAD_LIMITS = [
     "rate: 1/s, when: {a: {cidr: 10.0.0.1}}", "rate: 1/s, when: {a: {above: high}}", "rate: 1/s, cost: -1",
     "rate: 1/s, cost: {max: 1}", "rate: 1/s, overrides: [{scale: 5%}]", "rate: 1/s, overrides: [{when: {a: b}}]",
     "rate: 1/s, warn_at: 0.8", "rate: 1/s, penalty: {steps: [{after: 1, do: ban, for: 1s}]}", "rate: 1/s, cap: loose",
-    "quota: 1/month, anchor_day: 32"]
+    "quota: 1/month, anchor_day: 32", "quota: 1/d, warn_left: 10%", "quota: 1/d, warn_left: [-1]",
+    "quota: 1/d, warn_left: [5, 5]", "quota: 1/d, warn_left: 5, warn_at: 80%", "quota: 1/d, warn_in_shadow: true"]
 BAD_SECTIONS = [
     "limit: []", "attributes: {ip: {v6_prefix: 64}}", "attributes: {c: {geoip: c.mmdb}}", "lists: {a: {value: []}}",
     "lists: {a b: []}", "signals: {a: {errors: [6000]}}", "signals: {a: {ttl: 1s}}", "rules: [{name: a}]",

@@ -90,11 +90,14 @@ static void add_terms(struct hr_map *map, const struct hr_explain *explain, cons
         hr_pack_status_set(hr_map_add(map, "refund_on"), limit->refund_on);
     }
     if (limit->warn_count > 0) {
-        struct hr_packer *levels = hr_map_add(map, "warn_at_ppm");
+        struct hr_packer *levels = hr_map_add(map, limit->has_warn_left ? "warn_left" : "warn_at_ppm");
         hr_pack_array(levels, limit->warn_count);
         for (uint32_t i = 0; i < limit->warn_count; i++) {
-            hr_pack_whole(levels, limit->warn_ppm[i]);
+            hr_pack_whole(levels, limit->warn_levels[i]);
         }
+    }
+    if (limit->warn_in_shadow) {
+        hr_map_add_flag(map, "warn_in_shadow", true);
     }
     if (limit->penalty != NULL) {
         pack_penalty(hr_map_add(map, "penalty"), limit->penalty);

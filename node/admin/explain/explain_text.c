@@ -154,6 +154,22 @@ static void print_numbers(FILE *out, const struct hr_rule *rule, bool denies_all
     (void)fputc('\n', out);
 }
 
+static void print_warn_levels(FILE *out, const struct hr_limit *limit, uint64_t capacity)
+{
+    for (uint32_t i = 0; i < limit->warn_count; i++) {
+        (void)fputs(i == 0 ? "  warns at " : ", ", out);
+        if (limit->has_warn_left) {
+            (void)fprintf(out, "%" PRIu64 " left", limit->warn_levels[i]);
+        } else {
+            print_percent(out, (uint32_t)limit->warn_levels[i]);
+        }
+        if (!hr_limit_level_applies(limit, i, capacity)) {
+            (void)fputs(" (ignored: not below the limit)", out);
+        }
+    }
+    (void)fputs(limit->warn_in_shadow ? "; gives notices in shadow too\n" : "\n", out);
+}
+
 static void print_amount(FILE *out, const struct hr_limit *limit, const struct hr_terms *terms)
 {
     const struct hr_rule rule = hr_terms_numbers(terms, limit);
@@ -258,10 +274,8 @@ static void print_terms(FILE *out, const struct hr_explain *explain, const struc
         (void)fputs(hr_terms_mode(terms, limit) == HR_SHADOW ? ": shadow for this key\n" : ": enforced for this key\n",
                     out);
     }
-    for (uint32_t i = 0; i < limit->warn_count; i++) {
-        (void)fputs(i == 0 ? "  warns at " : ", ", out);
-        print_percent(out, limit->warn_ppm[i]);
-        (void)fputs(i + 1 == limit->warn_count ? "\n" : "", out);
+    if (limit->warn_count > 0) {
+        print_warn_levels(out, limit, hr_terms_numbers(terms, limit).capacity);
     }
     if (limit->penalty != NULL) {
         print_penalty(out, limit->penalty);

@@ -37,7 +37,9 @@ bool hr_upgrade_allows_limit(const struct hr_members *members, const struct hr_l
         {has_cost_sum(limit), HR_LEVEL_COST_SUM, "a cost with \"sum\""},
         {limit->rule.unit == HR_LIFETIME, HR_LEVEL_LIFETIME, "a quota per lifetime"},
         {limit->rule.unit == HR_WEEK && is_anchored, HR_LEVEL_WEEKDAY, "a weekday in anchor_day"},
-        {limit->warn_count > 1, HR_LEVEL_WARN_LEVELS, "several levels in warn_at"},
+        {limit->has_warn_left, HR_LEVEL_WARN_LEFT, "warn_left"},
+        {limit->warn_in_shadow, HR_LEVEL_WARN_IN_SHADOW, "warn_in_shadow"},
+        {limit->warn_count > 1 && !limit->has_warn_left, HR_LEVEL_WARN_LEVELS, "several levels in warn_at"},
         {limit->rule.starts == HR_STARTS_FIRST_USE, HR_LEVEL_FIRST_USE, "\"starts: first_use\""},
         {limit->refund_on != NULL, HR_LEVEL_REFUND_ON, "refund_on"},
     };

@@ -15,7 +15,7 @@
 #define MERGED_KEYS_MAX 64
 #define TAG_DIRECTIVES_MAX 64
 #define SHOWN_BYTES_MAX 64  /* of the input in a message: leaves room for the rest of it */
-#define NAMES_BYTES_MAX 384 /* of a list of expected words in a message */
+#define NAMES_BYTES_MAX 408 /* of a list of expected words in a message */
 
 struct node {
     uint8_t kind; /* enum hr_doc_kind */

@@ -74,30 +74,51 @@ static bool read_scalars(struct hr_limits_reader *r, const hr_doc_node *fields, 
     return true;
 }
 
-static bool read_warn_level(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
+static const char *warn_key_of(const struct hr_limit *limit)
 {
-    uint32_t ppm = 0, at = limit->warn_count;
-    if (!hr_limits_read_percent(r, node, "warn_at", HR_PPM, &ppm)) {
-        return false;
-    }
-    for (; at > 0 && limit->warn_ppm[at - 1] >= ppm; at--) {
-        if (limit->warn_ppm[at - 1] == ppm) {
-            return hr_limits_fault(r, node, "warn_at has this level twice");
-        }
-        limit->warn_ppm[at] = limit->warn_ppm[at - 1];
-    }
-    limit->warn_ppm[at] = ppm;
-    limit->warn_count++;
-    return ppm > 0 || hr_limits_fault(r, node, "warn_at must be above 0%%");
+    return limit->has_warn_left ? "warn_left" : "warn_at";
 }
 
-/* One percentage, or a list of them in any order. */
-static bool read_warn_at(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
+/* Keeps the levels in the order in which a key reaches them. */
+static bool add_warn_level(struct hr_limits_reader *r, hr_doc_node node, uint64_t level, struct hr_limit *limit)
 {
+    uint32_t at = limit->warn_count;
+    for (; at > 0; at--) {
+        const uint64_t other = limit->warn_levels[at - 1];
+        if (other == level) {
+            return hr_limits_fault(r, node, "%s has this level twice", warn_key_of(limit));
+        }
+        if (limit->has_warn_left ? other > level : other < level) {
+            break;
+        }
+        limit->warn_levels[at] = other;
+    }
+    limit->warn_levels[at] = level;
+    limit->warn_count++;
+    return true;
+}
+
+static bool read_warn_level(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
+{
+    if (limit->has_warn_left) {
+        uint64_t left = 0;
+        return hr_limits_read_amount(r, node, "warn_left", (struct hr_limits_range){0, HR_COST_MAX}, &left) &&
+               add_warn_level(r, node, left, limit);
+    }
+    uint32_t ppm = 0;
+    return hr_limits_read_percent(r, node, "warn_at", HR_PPM, &ppm) &&
+           (ppm > 0 || hr_limits_fault(r, node, "warn_at must be above 0%%")) && add_warn_level(r, node, ppm, limit);
+}
+
+/* warn_at or warn_left: one level, or a list of them in any order. */
+static bool read_warn_levels(struct hr_limits_reader *r, const hr_doc_node *fields, struct hr_limit *limit)
+{
+    limit->has_warn_left = fields[HR_FIELD_WARN_LEFT] != 0;
+    const hr_doc_node node = fields[limit->has_warn_left ? HR_FIELD_WARN_LEFT : HR_FIELD_WARN_AT];
     if (node == 0 || hr_doc_kind(r->doc, node) != HR_DOC_LIST) {
         return node == 0 || read_warn_level(r, node, limit);
     }
-    bool is_read = hr_limits_expect_entries(r, node, HR_DOC_LIST, "warn_at", HR_WARN_LEVELS_MAX);
+    bool is_read = hr_limits_expect_entries(r, node, HR_DOC_LIST, warn_key_of(limit), HR_WARN_LEVELS_MAX);
     for (hr_doc_node item = hr_doc_first(r->doc, node); is_read && item != 0; item = hr_doc_next(r->doc, item)) {
         is_read = read_warn_level(r, item, limit);
     }
@@ -141,6 +162,9 @@ static bool check_combinations(struct hr_limits_reader *r, const hr_doc_node *fi
         {HR_FIELD_STARTS, is_global && limit->rule.starts == HR_STARTS_FIRST_USE,
          "a global limit cannot start at first use: each region would open a window of its own, at another time"},
         {HR_FIELD_REFUND_ON, !hr_algorithm_can_owe(limit->rule.algorithm), "refund_on needs a rate or a quota"},
+        {HR_FIELD_WARN_LEFT, fields[HR_FIELD_WARN_AT] != 0, "a limit takes warn_at or warn_left, not both"},
+        {HR_FIELD_WARN_IN_SHADOW, limit->warn_in_shadow && limit->warn_count == 0,
+         "warn_in_shadow needs warn_at or warn_left"},
         {HR_FIELD_CAP, !is_global, "cap needs \"scope: global\""},
         {HR_FIELD_ON_PARTITION, !is_loose, "on_partition needs \"cap: loose\""},
         {HR_FIELD_RESERVE, !is_global, "reserve needs \"scope: global\""},
@@ -254,7 +278,7 @@ bool hr_limits_read_limit(struct hr_limits_reader *r, hr_doc_node node, struct h
     return read_name(r, node, fields[HR_FIELD_NAME], limit) &&
            hr_limits_read_description(r, fields[HR_FIELD_DESCRIPTION], &limit->description) &&
            hr_limits_read_algorithm(r, node, fields, limit) && read_scalars(r, fields, limit) &&
-           hr_limits_check_lifetime(r, fields, limit) && read_warn_at(r, fields[HR_FIELD_WARN_AT], limit) &&
+           hr_limits_check_lifetime(r, fields, limit) && read_warn_levels(r, fields, limit) &&
            read_refund_on(r, fields[HR_FIELD_REFUND_ON], limit) && read_selection(r, fields, limit) &&
            hr_limits_read_cost(r, fields[HR_FIELD_COST], limit) &&
            hr_limits_read_overrides(r, fields[HR_FIELD_OVERRIDES], limit) &&

@@ -1,4 +1,4 @@
-"""Levels of warn_at on real nodes: in decisions, in the decision log, and at the webhook of docs/examples/notices."""
+"""warn_at and warn_left on real nodes: in decisions, in the decision log, and at the webhook of the example."""
 import collections
 import http.server
 import json
@@ -11,6 +11,7 @@ import threading
 
 import case
 import cluster
+import regions
 
 EXAMPLE = pathlib.Path(__file__).resolve().parents[3] / "docs" / "examples" / "notices"
 
@@ -23,6 +24,20 @@ LIMITS = (EXAMPLE / "limits.yaml").read_text().replace("1000/month", "1000/year"
   - {name: struck, key: [member], quota: 1000/year, warn_at: 80%,
      penalty: {on_status: 401, steps: [{after: 1, do: reduce, to: 70%, for: 1h}]}}
   - {name: world, key: [team], quota: 1000/year, warn_at: [80%, 100%], scope: global, cap: loose}
+"""
+
+# `org` is the only attribute that the log shows, so `kind` selects the limit.
+BALANCES = """limits:
+  - {name: users, key: [user], quota: 1M/year}
+  - {name: yearly, key: [org], when: {kind: yearly}, quota: 1000/year, warn_left: [100, 0], refund_on: [5xx]}
+  - {name: credits, key: [org], when: {kind: credits}, quota: 0/lifetime, amount: {from: bought}, warn_left: [100, 0]}
+  - {name: soft, key: [org], when: {kind: soft}, quota: 1000/year, warn_at: [80%, 100%], mode: shadow,
+     warn_in_shadow: true}
+  - {name: silent, key: [org], when: {kind: soft}, quota: 1000/year, warn_left: 500, mode: shadow}
+  - {name: canary, key: [org], when: {kind: canary}, quota: 1000/year, warn_left: [100, 0], canary: 0%,
+     warn_in_shadow: true}
+  - {name: loose, key: [org], when: {kind: loose}, quota: 1000/year, warn_left: [100, 0], scope: global, cap: loose}
+  - {name: strict, key: [org], when: {kind: strict}, quota: 1000/year, warn_left: [100, 0], scope: global}
 """
 
 
@@ -285,6 +300,176 @@ class Notices(case.Case):
         self.assertRegex(node.read_log(), "event=not_audited .*warn_at")
         check = [os.path.join(case.OPTIONS.build, "headroom"), "config", "check", node.file]
         self.assertIn("no threshold is logged", subprocess.check_output(check, text=True, timeout=20))
+
+
+def notices(nodes, org, field="left"):
+    """(level, amount) for each id."""
+    return sorted({entry["id"]: (entry[field], entry["limit"]) for entry in entries(nodes)
+                   if entry["attributes"].get("org") == org}.values(), key=lambda one: (one[1], -one[0]))
+
+
+class Balances(case.Case):
+    def start(self, size=3, **options):
+        self.cluster = self.region(BALANCES, size, deadline="5s", **options)
+        add_settings(self.cluster.nodes, more="chaos: true\n")
+        return self.cluster.start().nodes
+
+    def routes(self, nodes, kind):
+        """A function that asks, for each node, with one counter and with two. It is given the customer's name."""
+        for i in range(9):
+            def ask(method, name, cost, i=i, **params):
+                attributes = {"org": f"{name}{i}", "kind": kind, **({"user": f"u{i}"} if i >= 3 else {})}
+                return nodes[i % len(nodes)].ask(method, attributes=attributes, cost=cost, **params)
+            yield i, ask
+
+    def test_each_route_finds_the_balance(self):
+        nodes = self.start(workers=2)
+        low, both = [(100, 1000)], [(100, 1000), (0, 1000)]
+        for i, ask in self.routes(nodes, "yearly"):
+            answers = [ask("check", "steps", cost) for cost in (899, 1, 99, 1, 1)]
+            self.assertEqual([(one["allowed"], one.get("warning_percent")) for one in answers],
+                             [(True, None), (True, 90), (True, 90), (True, 100), (False, None)])
+            ask("check", "above", 899)
+            ask("check", "jumps", 1000, detail=False)
+            ask("check", "peeks", 1000, peek=True)
+            self.assertEqual([ask("check", "stuck", cost)["allowed"] for cost in (995, 6)], [True, False])
+            self.assertEqual([ask("check", "large", cost)["allowed"] for cost in (500, 600)], [True, False])
+            ask("charge", "charged", 900)
+            ask("charge", "in debt", 2000)
+            ask("check", "refunded", 950)
+            ask("report", "refunded", 950, status=503)
+            self.assertNotIn("warning", ask("check", "refunded", 1))
+            self.assertTrue(ask("check", "refunded", 950)["warning"])
+            wanted = {"steps": both, "above": [], "jumps": both, "peeks": [], "stuck": low, "large": [],
+                      "charged": low, "in debt": both, "refunded": low}
+            self.assertEqual({name: notices(nodes, f"{name}{i}") for name in wanted}, wanted)
+        self.assertEqual({(entry["left"], entry["percent"]) for entry in entries(nodes)}, {(100, 90), (0, 100)})
+
+    def test_a_top_up_starts_afresh_and_is_quiet_until_it_runs_low(self):
+        (node,) = self.start(1)
+
+        def spend(org, cost, **amount):
+            return node.ask("check", attributes={"org": org, "kind": "credits", **amount}, cost=cost)
+
+        self.assertFalse(spend("a", 1)["allowed"])
+        self.assertEqual(notices([node], "a"), [], "it has never had credits")
+        spend("a", 10_000, bought=10_000)
+        self.assertNotIn("warning", spend("a", 399, bought=10_500))
+        self.assertEqual(notices([node], "a"), [(100, 10_000), (0, 10_000)])
+        self.assertEqual(spend("a", 1, bought=10_500)["warning_percent"], 99)
+        node.ask("overrides.set", limit="credits", attributes={"org": "a"}, amount=11_000)
+        self.assertNotIn("warning", spend("a", 499))
+        spend("a", 1)
+        self.assertEqual(notices([node], "a")[2:], [(100, 10_500), (100, 11_000)])
+        self.assertEqual(entries([node])[0]["percent"], 99.0909)
+
+        self.assertNotIn("warning", spend("small", 99, bought=100))
+        self.assertEqual(spend("small", 1, bought=100)["warning_percent"], 100)
+        self.assertEqual(notices([node], "small"), [(0, 100)])
+
+    def test_only_a_new_period_repeats_a_notice(self):
+        nodes = self.start()
+        orgs = [f"o{i}" for i in range(9)]
+
+        def spend(cost, count):
+            for org in orgs:
+                self.assertEqual(case.admitted([nodes[0].ask("check", attributes={"org": org, "kind": "yearly"},
+                                                             cost=cost)]), 1)
+            self.assertEqual([notices(self.cluster.running(), org) for org in orgs], [[(100, 1000)] * count] * 9)
+
+        spend(900, 1)
+        for org in orgs:
+            nodes[0].ask("reset", attributes={"org": org}, limits=["yearly"])
+        spend(900, 1)
+        for node in nodes:
+            node.stop()
+        self.cluster.start()
+        spend(1, 1)
+        nodes[1].kill()
+        self.cluster.settle()
+        spend(1, 1)
+        nodes[1].start()
+        self.cluster.settle()
+        spend(1, 1)
+        left_ms = nodes[0].ask("usage", attributes={"org": "o0"}, limits=["yearly"])["limits"][0]["reset_after_ms"]
+        for node in nodes:
+            node.ask("chaos.clock", wall_offset_ms=left_ms + 60_000)
+        cluster.until("the year has turned", lambda: all(nodes[0].ask(
+            "usage", attributes={"org": org}, limits=["yearly"])["limits"][0]["used"] == 0 for org in orgs))
+        spend(899, 1)
+        spend(1, 2)
+
+    def test_a_soft_budget_gives_notices_and_changes_no_decision(self):
+        nodes = self.start(workers=2)
+        high, both = [(80, 1000)], [(100, 1000), (80, 1000)]
+        for i, ask in self.routes(nodes, "soft"):
+            answers = [ask("check", name, cost) for name, cost in (
+                ("below", 799), ("high", 800), ("jumps", 700), ("jumps", 400), ("at once", 5000), ("peeks", 950))]
+            answers.append(ask("check", "peeks", 60, peek=True))
+            self.assertEqual({(one["allowed"], "warning" in one, "warning_percent" in one) for one in answers},
+                             {(True, False, False)})
+            ask("charge", "charged", 850)
+            wanted = {"below": [], "high": high, "jumps": both, "at once": both, "peeks": high, "charged": high}
+            self.assertEqual({name: notices(nodes, f"{name}{i}", "percent") for name in wanted}, wanted)
+        for i, ask in self.routes(nodes, "canary"):
+            self.assertEqual([ask("check", "outside", cost)["allowed"] for cost in (800, 300)], [True, True])
+            self.assertEqual(notices(nodes, f"outside{i}"), [(100, 1000), (0, 1000)])
+        self.assertEqual({(entry["name"], entry["mode"]) for entry in entries(nodes)},
+                         {("soft", "shadow"), ("canary", "shadow")})
+
+    def test_two_regions_give_one_id_under_either_cap(self):
+        world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, BALANCES, ("eu", "us"), size=1))
+        nodes = [region.nodes[0] for region in world.regions.values()]
+        add_settings(nodes)
+        world.start()
+        for kind in "loose", "strict":
+            def check(node, cost, kind=kind, **params):
+                return node.ask("check", attributes={"org": kind, "kind": kind}, cost=cost, **params)
+
+            def spend(cost, left, wanted, kind=kind, check=check):
+                """In each region. A strict cap may have to borrow first."""
+                for node in nodes:
+                    cluster.until("it is admitted", lambda node=node: check(node, cost)["allowed"])
+                for node in nodes:
+                    cluster.until(f"{node.region} sees {left} left under the {kind} cap", lambda node=node: check(
+                        node, 1, peek=True)["limits"][0]["remaining"] == left)
+                self.assertEqual([notices([node], kind) for node in nodes] + [notices(nodes, kind)], [wanted] * 3)
+
+            spend(449, 102, [])
+            spend(2, 98, [(100, 1000)])
+            spend(49, 0, [(100, 1000), (0, 1000)])
+
+    def test_the_commands_know_the_keys(self):
+        (node,) = self.start(1)
+
+        def prints(*arguments):
+            done = subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), *arguments, "--node",
+                                   f"{node.host}:{node.rpc_port}"], capture_output=True, text=True, timeout=20)
+            self.assertEqual(done.returncode, 0, done)
+            return done.stdout
+
+        self.assertIn("  warns at 100 left, 0 left\n", prints("explain", "org=a", "kind=yearly"))
+        self.assertIn("  warns at 100 left (ignored: not below the limit), 0 left\n",
+                      prints("explain", "org=a", "kind=credits", "bought=100"))
+        self.assertIn("  warns at 80%, 100%; gives notices in shadow too\n", prints("explain", "org=a", "kind=soft"))
+        (explained,) = (limit for limit in json.loads(prints("explain", "org=a", "kind=canary", "--json"))["limits"]
+                        if limit["touched"])
+        self.assertEqual((explained["warn_left"], explained["warn_in_shadow"]), ([100, 0], True))
+
+        prints("check", "org=a", "kind=canary", "--cost", "900")
+        self.assertIn("limit canary has reached 100 left of 1000 in shadow, id ", prints("audit", "--warnings"))
+
+        shown = json.loads(prints("limits", "get", "canary", "--json"))
+        self.assertEqual((shown["warn_left"], shown["warn_in_shadow"]), ([100, 0], True))
+        changed = pathlib.Path(self.folder, "changed.yaml")
+        changed.write_text(BALANCES.replace("warn_left: 500,", "warn_left: 400, warn_in_shadow: true,"))
+        self.assertIn("    warn_left: 500 -> 400\n    warn_in_shadow: (not set) -> true\n",
+                      prints("limits", "diff", changed))
+
+        node.ask("limits.put", name="put", key="team", quota="9/year", warn_left=[0, 4], warn_in_shadow=True)
+        node.stop()
+        self.cluster.start()
+        self.assertEqual(node.ask("check", attributes={"team": "t"}, cost=5)["warning_percent"], 55)
 
 
 if __name__ == "__main__":

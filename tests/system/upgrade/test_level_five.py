@@ -1,4 +1,6 @@
 """What waits for the last node of release 0.3.0."""
+import json
+
 import case
 import cluster
 import rpc
@@ -47,6 +49,39 @@ class LevelFive(case.Case):
         self.new[0].ask("reload")
         with self.assertRaisesRegex(rpc.Refused, "tenant must be an integer"):
             self.new[0].ask("check", attributes={"path": "/t/4_2"})
+
+    def test_warn_left_and_warn_in_shadow_wait_for_the_old_node(self):
+        limits = {"warn_left": {"quota": "9/year", "warn_left": [5, 0]},
+                  "warn_in_shadow": {"quota": "9/year", "warn_at": "50%", "mode": "shadow", "warn_in_shadow": True}}
+        for key, fields in limits.items():
+            refusal = f"new has {key}, which node n1 in eu does not support"
+            with self.assertRaisesRegex(rpc.Refused, refusal):
+                self.new[0].ask("limits.put", name="new", **fields)
+            self.cluster.set_limits(f"{FILE}  - {json.dumps({'name': 'new', **fields})}\n")
+            self.assertIn(refusal, str(self.new[0].ask("reload")["errors"]))
+        self.cluster.set_limits(FILE)
+        upgrade(self.old)
+        for key, fields in limits.items():
+            self.new[0].ask("limits.put", name=key, **fields)
+            cluster.until("the upgraded node has it", lambda key=key: key in str(self.old.ask("limits.list")))
+
+    def test_both_releases_give_a_notice_the_same_id(self):
+        self.new[0].ask("limits.put", name="warns", key="org", quota="9/year", warn_at=["50%", "100%"])
+        cluster.until("all have the limit", lambda: all("warns" in str(node.ask("limits.list"))
+                                                        for node in self.cluster.nodes))
+
+        def ids(nodes):
+            for i in range(30):
+                self.new[0].ask("check", attributes={"org": i}, cost=9)
+            return {json.loads(line)["id"] for node in nodes
+                    for line in node.ask("audit.search", kind="thresholds", count=1000)["lines"]}
+
+        by_old = ids([self.old])
+        self.assertTrue(by_old)
+        self.old.stop()
+        self.cluster.settle()
+        by_new = ids(self.new)
+        self.assertEqual((len(by_new), by_old - by_new), (60, set()))
 
     def test_no_limit_is_called_unused_while_the_old_node_cannot_say(self):
         node = self.new[0]

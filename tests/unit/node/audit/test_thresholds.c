@@ -79,6 +79,19 @@ static void an_id_never_changes(void **state)
     assert_int_equal(id.lo, UINT64_C(0xb05b473c7f77c47c));
 }
 
+static void a_level_of_warn_left_has_an_id_of_its_own(void **state)
+{
+    struct hr_limit limit = {.rule = {.algorithm = HR_QUOTA, .unit = HR_LIFETIME, .capacity = 1000000}};
+    const struct hr_row row = {.limit = &limit, .counter = {1, 2}};
+    const struct hr_id128 of_warn_at = hr_threshold_id(&row, 800000, (struct hr_now){0});
+    (void)state;
+    limit.has_warn_left = true;
+    const struct hr_id128 id = hr_threshold_id(&row, 800000, (struct hr_now){0});
+    assert_false(hr_id128_equal(id, of_warn_at));
+    assert_int_equal(id.hi, UINT64_C(0x2fe4f57a83f2e718));
+    assert_int_equal(id.lo, UINT64_C(0x66159f60ac8d9658));
+}
+
 static struct hr_id128 next_id(struct hr_rng *rng)
 {
     const uint64_t hi = hr_rng_next(rng);
@@ -112,6 +125,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(an_id_lasts_for_one_period),
                                        cmocka_unit_test(an_id_never_changes),
+                                       cmocka_unit_test(a_level_of_warn_left_has_an_id_of_its_own),
                                        cmocka_unit_test(the_memory_claims_only_what_it_was_told)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

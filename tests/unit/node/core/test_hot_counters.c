@@ -515,7 +515,9 @@ static void reserved_counters_are_never_hot(void **state)
 static void a_block_warns_by_its_level(void **state)
 {
     static const char *const files[] = {BUCKET("quota: 100000/month, warn_at: [10%, 12%], audit: true"),
-                                        BUCKET("quota: 100000/month, warn_at: [10%, 12%]") BY_COST};
+                                        BUCKET("quota: 100000/month, warn_at: [10%, 12%]") BY_COST,
+                                        BUCKET("quota: 100000/month, warn_left: [90k, 88k], audit: true"),
+                                        BUCKET("quota: 100000/month, warn_left: [90k, 88k]") BY_COST};
     for (uint32_t i = 0; i < COUNT(files); i++) {
         open_hot(files[i]);
         while (seen.admitted < 13000) {

@@ -49,7 +49,7 @@ static const char policy_text[] =
     "limits:\n"
     "- {name: bucket, key: [a], rate: 7/s, burst: 9, warn_at: [30%, 60%, 100%],\n"
     "   overrides: [{when: {p: pro}, rate: 20/s, burst: 15}]}\n"
-    "- {name: tokens, key: [b], rate: 20/s, cost: {from: n, default: 2}, count_denied: true,\n"
+    "- {name: tokens, key: [b], rate: 20/s, cost: {from: n, default: 2}, count_denied: true, warn_left: [12, 3, 0],\n"
     "   overrides: [{when: {p: free}, rate: 10/s}]}\n"
     "- {name: leaky, key: [c], algorithm: leaky_bucket, rate: 3/s, burst: 5, canary: 50%}\n"
     "- {name: fixed, key: [d], algorithm: fixed_window, rate: 9/s, count_denied: true}\n"

@@ -62,6 +62,8 @@ static const struct {
     [HR_FIELD_KEEP_PREVIOUS] = {"quota: 1/month, keep_previous: true", HR_PATH_FAST},
     [HR_FIELD_STARTS] = {RATE "algorithm: fixed_window, starts: first_use", HR_PATH_GENERAL},
     [HR_FIELD_REFUND_ON] = {RATE "refund_on: [5xx, timeout]", HR_PATH_GENERAL},
+    [HR_FIELD_WARN_LEFT] = {RATE "warn_left: 0", HR_PATH_GENERAL},
+    [HR_FIELD_WARN_IN_SHADOW] = {RATE "warn_at: 80%, warn_in_shadow: true", HR_PATH_GENERAL},
 };
 
 static struct hr_limits_file *parse(const char *keys)

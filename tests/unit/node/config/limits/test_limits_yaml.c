@@ -128,7 +128,8 @@ static const struct {
      "unknown key \"colour\" in a limit; expected: name, description, key, when, algorithm, rate, burst, quota, "
      "time_zone, anchor_day, slots, ttl, max_hold, retry_when, ratio, min_retries, window, cost, overrides, warn_at, "
      "jitter, canary, penalty, count_denied, scope, reserve, slack, mode, durability, on_unavailable, "
-     "shard_by, audit, cap, on_partition, on_full, hidden, amount, borrow_from, keep_previous, starts, refund_on",
+     "shard_by, audit, cap, on_partition, on_full, hidden, amount, borrow_from, keep_previous, starts, refund_on, "
+     "warn_left, warn_in_shadow",
      "f:5:5"},
     {BUCKET_RATED "    rate: 2/s\n", "\"rate\" is given twice; first on line 4", "f:5:5"},
     {BUCKET_RATED "  - name: b\n    algorithm: gcra\n    rate: 1/s\n  - name: a\n    algorithm: gcra\n    rate: 1/s\n",
