@@ -17,7 +17,7 @@ headroom_scripts(interop interop)
 get_directory_property(others TESTS)
 list(REMOVE_ITEM others interop/c_package interop/go_client interop/node_client interop/python_client)
 list(REMOVE_ITEM others interop/java_client interop/demo interop/install interop/packaging interop/scripts)
-list(REMOVE_ITEM others interop/java_web)
+list(REMOVE_ITEM others interop/java_web interop/paid_api)
 headroom_label(slow ${others})
 headroom_label(long interop/from_source interop/image interop/old_tools interop/release) # each compiles the programs
 if(HEADROOM_SANITIZE) # such a build is not for packaging
