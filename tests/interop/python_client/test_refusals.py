@@ -193,6 +193,15 @@ class Flask(Shared, Case):
             self.assertEqual(self.refused(target, handlers=handlers, on_refusal=self.pay)[0], 402)
             self.assertEqual(self.refused(target, handlers=handlers, on_refusal=lambda _: None)[2], b"the handler's")
 
+    def test_the_guide_s_example(self):
+        app = flask.Flask(__name__)
+        app.get("/")(lambda: "served")
+        self.example("docs/guides/clients.md", "on_refusal", app=app, nodes=self.address,
+                     Limiter=lambda *given, **options: headroom.flask.Limiter(*given, **options, **PATIENT))
+        responses = [app.test_client().get("/", headers={"X-Api-Key": self.key}) for _ in range(2)]
+        self.assertEqual([one.status_code for one in responses], [200, 402])
+        self.assertEqual(responses[1].json, {"error": "out_of_credits"})
+
 
 class Asgi(Shared, Case):
     paths = "/", "/socket"
