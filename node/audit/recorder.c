@@ -47,7 +47,8 @@ static void observe_reached(void *user, const struct hr_reached *reached)
             continue;
         }
         struct hr_threshold threshold = {.level = row->limit->warn_levels[index], .row = row};
-        threshold.id = hr_threshold_id(row, threshold.level, reached->now);
+        threshold.id =
+            hr_threshold_id(row, threshold.level, (struct hr_now){reached->now.steady, reached->region_time});
         if (hr_thresholds_has(&recorder->logged, threshold.id)) {
             continue;
         }

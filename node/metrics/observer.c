@@ -90,12 +90,18 @@ static bool has_audited_row(const struct hr_decision *decision)
     return has;
 }
 
+static struct hr_wall region_time_of(const struct hr_observers *observers, struct hr_now now)
+{
+    return observers->limiter != NULL ? hr_limiter_wall(observers->limiter, now) : now.wall;
+}
+
 /* No route keeps the staged attributes, so the policy stage runs again for the few requests that are observed. */
 const struct hr_staged *hr_observers_stage(struct hr_observers *observers, const struct hr_params *params,
                                            struct hr_now now)
 {
     const struct hr_request request = hr_params_request(params, 0);
     const struct hr_policy *policy = observers->set != NULL ? observers->set->policy : NULL;
+    now.wall = region_time_of(observers, now); /* timed list entries end by it */
     hr_stage_run(policy, &request, observers->live, now, &observers->staged);
     return &observers->staged;
 }
@@ -168,8 +174,10 @@ static uint32_t level_count_of(const struct hr_row *row, bool is_charged)
 void hr_observers_report_levels(struct hr_observers *observers, const struct hr_params *params,
                                 const struct hr_decision *decision, struct hr_now now)
 {
+    const struct hr_wall region_time = region_time_of(observers, now);
     for (const struct hr_row *row = decision->rows; row < decision->rows + decision->row_count; row++) {
-        const struct hr_reached reached = {row, level_count_of(row, decision->allowed && !params->peek), params, now};
+        const uint32_t level_count = level_count_of(row, decision->allowed && !params->peek);
+        const struct hr_reached reached = {row, level_count, params, now, region_time};
         for (uint32_t i = 0; reached.level_count > 0 && i < observers->count; i++) {
             if (observers->at[i].observe_reached != NULL) {
                 observers->at[i].observe_reached(observers->at[i].user, &reached);

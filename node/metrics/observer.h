@@ -16,6 +16,7 @@
 #include <stdint.h>
 
 #include "base/rng.h"
+#include "limiter/limiter.h"
 #include "limiter/policy/stage.h"
 #include "rpc/api/params.h"
 
@@ -51,6 +52,7 @@ struct hr_reached {
     uint32_t level_count;     /* it has reached so many, the lowest first */
     const struct hr_params *params;
     struct hr_now now;
+    struct hr_wall region_time; /* by which the row's period ends */
 };
 
 struct hr_observer {
@@ -79,7 +81,8 @@ struct hr_observers {
     struct hr_observer at[HR_OBSERVERS_MAX];
     const struct hr_limit_set *set;
     const struct hr_live *live;
-    struct hr_staged staged; /* scratch */
+    const struct hr_limiter *limiter; /* for the region's time; may be NULL */
+    struct hr_staged staged;          /* scratch */
 };
 
 /* A decision as a route reports it. */

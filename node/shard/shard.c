@@ -96,6 +96,7 @@ struct hr_shard *hr_shard_init(const struct hr_shard_config *config, void *memor
     pack_admitted(shard);
     shard->observers.state = config->first_serial;
     shard->observers.live = hr_limiter_live(shard->limiter);
+    shard->observers.limiter = shard->limiter;
     if (config->meter.is_on) {
         hr_meter_start(&shard->meter, &shard->observers, shard->limiter);
     }

@@ -1,4 +1,5 @@
 """All wall clocks of one region step, or are wrong from its start."""
+import json
 import os
 import re
 import sys
@@ -21,6 +22,7 @@ limits:
   - {name: loose, key: [loose], quota: 100/month, scope: global, cap: loose}
   - {name: strict, key: [strict], quota: 100/month, scope: global, cap: strict}
   - {name: regional, key: [regional], quota: 100/month}
+  - {name: noticed, key: [noticed], quota: 100/month, warn_at: 50%}
 """
 KINDS = ("loose", "strict", "regional")
 CUSTOMERS = 30
@@ -135,6 +137,21 @@ class Steps(Regions):
         self.start()
         self.check_that_a_step_changes_nothing(self.step_real_clock)
 
+    def test_a_step_repeats_no_notice(self):
+        def noticed():
+            lines = self.us.ask("audit.search", kind="thresholds", count=100)["lines"]
+            return sorted(json.loads(line)["remaining"] for line in lines)
+
+        self.start()
+        self.us.ask("check", attributes={"noticed": "a"}, cost=60)
+        self.step_by_rpc("us", STEP_S)
+        self.await_report(self.us, "have stepped")
+        self.us.ask("check", attributes={"noticed": "a"}, cost=10)
+        self.step_by_rpc("us", 0)
+        self.us.ask("check", attributes={"noticed": "b"}, cost=90)
+        cluster.until("the last notice is logged", lambda: 10 in noticed())
+        self.assertEqual(noticed(), [10, 40])
+
     def test_a_step_of_all_regions_is_followed(self):
         self.start()
         self.assertEqual(self.spend("us", "loose", "old"), [100] * CUSTOMERS)
@@ -149,7 +166,7 @@ class Steps(Regions):
     def test_a_region_that_starts_behind_is_named_and_can_be_corrected(self):
         self.start(("ap", "eu", "us"), offsets_s={"us": -300})
         self.await_report(self.eu, "The clocks of the region us are (299|300) s behind the time of eu")
-        self.await_report(self.us, r"The time of the region us is (299|300) s behind the clocks of \w+, and agrees with no")
+        self.await_report(self.us, r"region us is (299|300) s behind the clocks of \w+, and agrees with no other")
         self.assertEqual(len(clock_problems(self.eu) + clock_problems(self.us)), 2)
         self.assertRegex(metrics(self.eu), r'\nheadroom_region_clock_off_seconds\{clock_region="us"\} (299|300)\n')
         self.assertIn('\nheadroom_region_clock_off_seconds{clock_region="ap"} 0\n', metrics(self.eu))
@@ -218,7 +235,8 @@ class Released(Regions):
         self.start(old=["eu"])
         for name in self.world.names:
             self.step_by_rpc(name, STEP_S + DAY_S // 2)
-        cluster.until("both follow", lambda: all(self.goes_by(node, STEP_S + DAY_S // 2) for node in (self.eu, self.us)))
+        cluster.until("both follow",
+                      lambda: all(self.goes_by(node, STEP_S + DAY_S // 2) for node in (self.eu, self.us)))
         self.assertEqual(clock_problems(self.us), [])
 
 
