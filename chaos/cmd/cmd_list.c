@@ -18,6 +18,9 @@ static void print_wants(const struct hr_scenario *scenario)
 {
     (void)printf("  %-16s %s: %u nodes each, %lld s; expects", "", scenario->regions, scenario->nodes_each,
                  (long long)(scenario->lasts / HR_NS_PER_S));
+    if (scenario->is_masked) {
+        (void)fputs(" limits that hold as without the faults,", stdout);
+    }
     if (scenario->reserve_part_ppm > 0) {
         (void)printf(" %u %% of each reserve,", scenario->reserve_part_ppm / 10000);
     }

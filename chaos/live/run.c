@@ -147,7 +147,8 @@ static int set_links(const struct hr_run *run, const struct hr_fault_plan *fault
     } else if (fault->deed == HR_LIVE_FAULT_LOSS) {
         is_set = hr_local_links_tune(path, "loss", is_over ? "0%" : fault->subject, &problem);
     } else {
-        is_set = hr_local_links_set(path, fault->subject, hr_run_cut_of(fault, is_over), &problem);
+        const struct hr_local_cuts cuts = hr_run_cuts(&run->scenario, run->is_in_force);
+        is_set = hr_local_links_set_cuts(path, &cuts, &problem);
     }
     return is_set ? HR_EXIT_DONE : hr_cmd_fail(&problem);
 }
@@ -242,6 +243,7 @@ static int strike(struct hr_run *run, const struct hr_strike_plan *plan)
     uint32_t *node = &run->struck[plan->strike].node;
     if (!hr_deed_is_of_node(fault->deed)) {
         *node = run->local.plan.node_count;
+        run->is_in_force[plan->fault] = !plan->is_over;
         hr_run_print_strike(run, plan);
         return fault->deed == HR_LIVE_FAULT_STARVE ? set_starve(run, plan) : set_net(run, fault, plan->is_over);
     }
@@ -343,6 +345,7 @@ static int strike_all(struct hr_run *run)
         if (hr_run_starve_until(run, run->strikes[i].at)) {
             return stop_early(run);
         }
+        hr_run_masked_look(run, i);
         status = strike(run, &run->strikes[i]);
     }
     return status;
@@ -386,8 +389,9 @@ static int run_loaded(struct hr_run *run)
     struct hr_run_load_plan plan = {.cluster = &run->local.plan,
                                     .traffic = run->traffic,
                                     .per_second = run->scenario.load_per_second,
+                                    .wants_detail = run->scenario.is_masked,
                                     .timing = hr_run_timing(run)};
-    if (!hr_run_central_open(run, &plan, &problem)) {
+    if (!hr_run_central_open(run, &plan, &problem) || !hr_run_masked_open(run, &problem)) {
         return hr_cmd_fail(&problem);
     }
     run->load = hr_run_load_start(&plan, &problem);
@@ -438,6 +442,7 @@ int hr_run(struct hr_run *run)
         hr_run_judge(run);
         status = has_held(run) ? HR_EXIT_DONE : HR_EXIT_FAILED;
     }
+    hr_run_masked_close(run);
     hr_run_central_close(run);
     hr_run_disks_close(run);
     if (run->folder == NULL && status == HR_EXIT_DONE) { /* else its logs may tell why */

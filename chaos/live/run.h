@@ -20,6 +20,7 @@
 #include "chaos/live/packets.h"
 #include "chaos/live/run_gossip.h"
 #include "chaos/live/run_load.h"
+#include "chaos/live/run_masked.h"
 #include "chaos/live/scenario.h"
 #include "chaos/live/syncs.h"
 #include "chaos/report/comparison.h"
@@ -40,11 +41,12 @@ struct hr_run_phase {
     uint64_t admitted, bound;                         /* of all regions; what the cap allows for the phase by itself */
 };
 
-#define HR_RUN_CHECKS_MAX 12
+#define HR_RUN_CHECKS_MAX 16
 
 struct hr_run_check {
     const char *name;
     char bound[64], measured[64]; /* in words */
+    char example[256];            /* of a violation; may be empty */
     bool is_held;
 };
 
@@ -85,6 +87,8 @@ struct hr_run {
     struct hr_run_name names[HR_LOCAL_NODES_MAX];
     struct hr_run_load *load;
     struct hr_run_central central;
+    struct hr_run_masked masked;
+    bool is_in_force[HR_SCENARIO_FAULTS_MAX]; /* of each fault of the network */
     uint32_t strike_count;
     struct hr_strike_plan strikes[HR_SCENARIO_STRIKES_MAX];
     struct {
@@ -121,7 +125,12 @@ int hr_run_disk_free(const struct hr_run *run, uint32_t node);
  * any other thread. `region` is that of the fault, if it has one. */
 int hr_run_net_open(struct hr_run *run);
 int hr_run_net_strike(struct hr_run *run, const struct hr_fault_plan *fault, uint32_t region, bool is_over);
-enum hr_local_cut hr_run_cut_of(const struct hr_fault_plan *fault, bool is_over);
+
+/* (run_net.c) A delay as a scenario has it. */
+hr_ns hr_run_delay_of(const char *text);
+
+/* (run_net.c) The links that those of a scenario's faults cut which are in force. */
+struct hr_local_cuts hr_run_cuts(const struct hr_scenario *scenario, const bool is_in_force[HR_SCENARIO_FAULTS_MAX]);
 
 /* (run_clock.c) Where run->is_faketime, nodes that are started from open on have a wall clock that is off by what set
  * says, right from the start. Without the library: HR_EXIT_UNREACHABLE. */
@@ -164,7 +173,10 @@ static inline uint32_t hr_run_unanswered(const struct hr_run_slot *slot)
 
 struct hr_run_slot hr_run_total(const struct hr_run *run);
 
-/* (run_report.c) */
+/* (run_report.c) A strike's title is as `kill us-1` or `cut eu us`. */
+#define HR_RUN_TITLE_BYTES 160
+void hr_run_strike_title(const struct hr_run *run, const struct hr_strike_plan *strike,
+                         char ret_title[HR_RUN_TITLE_BYTES]);
 void hr_run_print_strike(const struct hr_run *run, const struct hr_strike_plan *strike);
 void hr_run_print_load(const struct hr_run *run, FILE *out); /* one line, which is valid HTML too */
 void hr_run_find(const struct hr_run *run, struct hr_findings *ret_findings);

@@ -26,7 +26,9 @@ static void compare(void *user, const struct hr_run_outcome *outcome)
     const struct hr_central_event event = {run->local.plan.nodes[outcome->node].region, outcome->answered,
                                            hr_clock_now(&run->central.clock)};
     hr_run_params(run, outcome->key, tenant, &params);
+    uint64_t under_85 = hr_comparison_total(run->central.results.all).denied_under_85;
     (void)hr_central_compare(run->central.limiter, event, hr_params_request(&params, 0), &told);
+    hr_run_masked_note(run, outcome, &told, hr_comparison_total(run->central.results.all).denied_under_85 > under_85);
 }
 
 void hr_run_params(const struct hr_run *run, uint64_t key, char tenant[HR_RUN_TENANT_BYTES],

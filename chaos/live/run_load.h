@@ -35,6 +35,7 @@ struct hr_run_outcome {
     uint32_t node;
     uint64_t key; /* with a traffic, the number of its check */
     hr_ns due, answered;
+    struct hr_wall start; /* by the machine's clock */
     bool is_error, allowed, degraded;
     struct hr_span result;
 };
@@ -43,6 +44,7 @@ struct hr_run_load_plan {
     const struct hr_local_plan *cluster;
     const struct hr_traffic *traffic; /* NULL: a steady rate of keys */
     uint64_t per_second;              /* that rate, in each region, over all its nodes */
+    bool wants_detail;                /* answers have a row for each limit, as those of a traffic always do */
     struct hr_timing timing;          /* at its end nothing more is sent, and answers may come for a while */
     /* Optional, and called on the load's thread. next_key sees every request in the order of their times, sent or not;
      * without it the key is 0. */

@@ -4,6 +4,7 @@
 
 #include "chaos/live/run_load.h"
 #include "cli/load/loadgen_uv.h"
+#include "node/net/clock.h"
 #include "rpc/api/response.h"
 
 #define IN_FLIGHT_MAX 8192 /* at one node: what is due beyond that gets no answer */
@@ -20,6 +21,7 @@ struct hr_run_load {
     struct hr_load *generator;
     uv_thread_t thread;
     uint64_t start_ns;
+    struct hr_wall start; /* the same instant */
     _Atomic uint32_t owners[HR_LOCAL_REGIONS_MAX];
     struct hr_histogram latency[HR_PHASE_COUNT];
     uint32_t slot_count;
@@ -100,6 +102,7 @@ static void on_answer(void *user, const struct hr_load_call *call, const struct 
         .key = call->key,
         .due = (hr_ns)(call->due_ns - load->start_ns),
         .answered = (hr_ns)(now_ns - load->start_ns),
+        .start = load->start,
         .is_error = answer->is_error,
         .allowed = answer->allowed,
         .degraded = hr_unpack_flag(answer->result, HR_SPAN("degraded"), &degraded) == HR_OK && degraded,
@@ -163,7 +166,7 @@ static struct hr_run_load *fail(struct hr_run_load *load, int status, struct hr_
 
 struct hr_run_load *hr_run_load_start(const struct hr_run_load_plan *plan, struct hr_problem *ret_problem)
 {
-    const struct hr_load_check check = {.attribute = HR_SPAN("tenant"), .cost = 1};
+    const struct hr_load_check check = {.attribute = HR_SPAN("tenant"), .cost = 1, .detail = plan->wants_detail};
     const uint32_t slot_count = (uint32_t)(plan->timing.lasts / HR_RUN_SLOT_NS) + LATE_SLOTS;
     struct hr_run_load *load =
         calloc(1, sizeof(*load) + sizeof(load->slots[0]) * slot_count * plan->cluster->node_count);
@@ -181,6 +184,9 @@ struct hr_run_load *hr_run_load_start(const struct hr_run_load_plan *plan, struc
         return NULL;
     }
     load->start_ns = hr_load_start_ns(load->generator);
+    struct hr_clock clock;
+    hr_clock_start(&clock);
+    load->start.ns = hr_clock_now(&clock).wall.ns - hr_run_load_elapsed(load);
     int status = uv_thread_create(&load->thread, run, load->generator);
     return status == 0 ? load : fail(load, status, ret_problem);
 }

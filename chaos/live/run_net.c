@@ -10,7 +10,7 @@ static int refuse(const struct hr_problem *problem)
     return HR_EXIT_UNREACHABLE;
 }
 
-static hr_ns delay_of(const char *text)
+hr_ns hr_run_delay_of(const char *text)
 {
     hr_ns delay = 0;
     return hr_notation_duration(hr_span_of(text), &delay) ? delay : 0; /* the scenario's reader has checked it */
@@ -35,7 +35,7 @@ int hr_run_net_open(struct hr_run *run)
     if (!run->net.is_own) {
         return HR_EXIT_DONE;
     }
-    *links = (struct hr_local_links){.delay_ns = delay_of(run->scenario.delay),
+    *links = (struct hr_local_links){.delay_ns = hr_run_delay_of(run->scenario.delay),
                                      .loss_ppm = run->scenario.loss_ppm,
                                      .bits_per_s = run->scenario.bits_per_s,
                                      .region_count = plan->region_count};
@@ -52,7 +52,7 @@ int hr_run_net_strike(struct hr_run *run, const struct hr_fault_plan *fault, uin
     struct hr_problem problem;
     switch ((int)fault->deed) {
     case HR_LIVE_FAULT_DELAY:
-        links->delay_ns = delay_of(is_over ? run->scenario.delay : fault->subject);
+        links->delay_ns = hr_run_delay_of(is_over ? run->scenario.delay : fault->subject);
         break;
     case HR_LIVE_FAULT_LOSS:
         links->loss_ppm = is_over ? run->scenario.loss_ppm : fault->loss_ppm;
@@ -64,14 +64,20 @@ int hr_run_net_strike(struct hr_run *run, const struct hr_fault_plan *fault, uin
         links->regions[region].has_dead_flow = !is_over;
         break;
     default:
-        links->regions[region].cut = hr_run_cut_of(fault, is_over);
+        links->cuts = hr_run_cuts(&run->scenario, run->is_in_force);
     }
     return hr_packets_set(run->net.packets, links, &problem) ? HR_EXIT_DONE : refuse(&problem);
 }
 
-enum hr_local_cut hr_run_cut_of(const struct hr_fault_plan *fault, bool is_over)
+struct hr_local_cuts hr_run_cuts(const struct hr_scenario *scenario, const bool is_in_force[HR_SCENARIO_FAULTS_MAX])
 {
-    static const enum hr_local_cut cuts[] = {
-        [HR_LIVE_FAULT_CUT] = HR_LOCAL_CUT, [HR_LIVE_FAULT_MUTE] = HR_LOCAL_MUTE, [HR_LIVE_FAULT_DEAF] = HR_LOCAL_DEAF};
-    return is_over ? HR_LOCAL_HEALED : cuts[fault->deed];
+    struct hr_local_cuts cuts = {0};
+    for (uint32_t i = 0; i < scenario->fault_count; i++) {
+        for (uint32_t from = 0; is_in_force[i] && from < HR_LOCAL_REGIONS_MAX; from++) {
+            for (uint32_t to = 0; to < HR_LOCAL_REGIONS_MAX; to++) {
+                cuts.is_cut[from][to] |= scenario->faults[i].cuts.is_cut[from][to];
+            }
+        }
+    }
+    return cuts;
 }

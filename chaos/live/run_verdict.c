@@ -102,8 +102,7 @@ struct hr_run_slot hr_run_total(const struct hr_run *run)
 static struct hr_run_check *add_check(struct hr_run *run, const char *name, bool is_held)
 {
     struct hr_run_check *check = &run->checks[run->check_count++];
-    check->name = name;
-    check->is_held = is_held;
+    *check = (struct hr_run_check){.name = name, .is_held = is_held};
     return check;
 }
 
@@ -289,7 +288,8 @@ static void check_comparison(struct hr_run *run)
 {
     const struct hr_scenario *scenario = &run->scenario;
     const struct hr_comparison total = hr_comparison_total(run->central.results.all);
-    if (run->traffic == NULL && scenario->customers.count > 0 && !scenario->customers.is_strict) {
+    if (!scenario->is_masked && run->traffic == NULL && scenario->customers.count > 0 &&
+        !scenario->customers.is_strict) {
         uint64_t denied = run->central.results.all[HR_PHASE_CALM].denied_under_85;
         struct hr_run_check *check = add_check(run, "denied_under_85", denied == 0);
         (void)snprintf(check->bound, sizeof(check->bound), "none before the first fault");
@@ -298,6 +298,60 @@ static void check_comparison(struct hr_run *run)
     check_tolerance(run, "wrongly_admitted", scenario->wrongly_admitted, total.wrongly_admitted,
                     total.central_admitted);
     check_tolerance(run, "wrongly_denied", scenario->wrongly_denied, total.wrongly_denied, total.central_admitted);
+}
+
+static void check_counted(struct hr_run *run)
+{
+    const struct hr_counted_result *result = &run->masked.counted;
+    struct hr_run_check *check = add_check(run, "counted", result->misses == 0);
+    (void)snprintf(check->bound, sizeof(check->bound), "no region misses usage");
+    (void)snprintf(check->measured, sizeof(check->measured), "%llu in %llu answers", (unsigned long long)result->misses,
+                   (unsigned long long)result->judged);
+    (void)snprintf(check->example, sizeof(check->example), "%s", result->example);
+}
+
+static bool has_honest_customers(const struct hr_run *run)
+{
+    for (uint32_t i = 0; i < run->central.results.limit_count; i++) {
+        if (hr_serves_honest_customers(run->masked.excuses, &run->limits->limits[i]) &&
+            hr_comparison_total(run->central.results.limits[i].phases).decided > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void check_honest_denials(struct hr_run *run)
+{
+    struct hr_run_check *check = add_check(run, "denied_under_85", run->masked.honest_denials == 0);
+    (void)snprintf(check->bound, sizeof(check->bound), "none, except by strict caps");
+    (void)snprintf(check->measured, sizeof(check->measured), "%llu", (unsigned long long)run->masked.honest_denials);
+    (void)snprintf(check->example, sizeof(check->example), "%s", run->masked.first_denial);
+}
+
+static void check_reported(struct hr_run *run)
+{
+    const struct hr_run_masked *masked = &run->masked;
+    struct hr_run_check *check = add_check(run, "reported", masked->reported == masked->looked_for);
+    (void)snprintf(check->bound, sizeof(check->bound), "status names each fault");
+    (void)snprintf(check->measured, sizeof(check->measured), "%u of %u", masked->reported, masked->looked_for);
+    if (masked->missing != NULL) {
+        (void)snprintf(check->example, sizeof(check->example), "no node had the problem %s", masked->missing);
+    }
+}
+
+/* A check that had nothing to judge is left out. */
+static void check_masked(struct hr_run *run)
+{
+    if (run->masked.counted.judged > 0) {
+        check_counted(run);
+    }
+    if (has_honest_customers(run)) {
+        check_honest_denials(run);
+    }
+    if (run->masked.looked_for > 0) {
+        check_reported(run);
+    }
 }
 
 static void check_healed(struct hr_run *run)
@@ -329,6 +383,9 @@ void hr_run_judge(struct hr_run *run)
     if (hr_run_has_cap(run)) {
         check_cap(run);
         check_burst(run);
+    }
+    if (run->scenario.is_masked) {
+        check_masked(run);
     }
     check_comparison(run);
     if (run->scenario.ledger != HR_SCENARIO_LEDGER_NONE) {

@@ -7,7 +7,6 @@
 #include "chaos/check/customers.h"
 #include "chaos/sim/notation.h"
 #include "chaos/sim/schedule.h"
-#include "cli/local/local_links.h"
 #include "node/config/doc/doc_yaml.h"
 
 #define MILLION 1000000
@@ -25,8 +24,9 @@ struct reader {
 /* A fault's keys: the deeds, in their order, and then its times. */
 enum { AT = HR_LIVE_FAULT_COUNT, FOR, EVERY, UNTIL, FAULT_KEYS };
 static const char *const fault_keys[FAULT_KEYS] = {
-    "cut",  "mute", "deaf",  "dead_flow", "bandwidth", "delay",      "loss",  "starve", "kill", "stop",  "pause",
-    "fill", "slow", "abort", "move",      "stale_dns", "silent_dns", "clock", "at",     "for",  "every", "until"};
+    "cut",       "cut-one-way", "mute",      "deaf",  "dead_flow", "bandwidth", "delay", "loss",
+    "starve",    "kill",        "stop",      "pause", "fill",      "slow",      "abort", "move",
+    "stale_dns", "silent_dns",  "step-wall", "clock", "at",        "for",       "every", "until"};
 static const char *const ledgers[] = {"none", "periodic", "reserved"};
 
 const char *hr_deed_name(enum hr_live_fault_kind deed)
@@ -296,7 +296,7 @@ static bool read_tolerance(const struct reader *r, hr_doc_node node, const char 
 
 static bool read_expect(const struct reader *r, hr_doc_node map)
 {
-    static const char *const names[] = {"reserve", "answers", "heals", "wrongly_admitted", "wrongly_denied"};
+    static const char *const names[] = {"reserve", "answers", "heals", "wrongly_admitted", "wrongly_denied", "masked"};
     static const struct hr_doc_keys keys = {"expect", COUNT_OF(names), names};
     hr_doc_node values[COUNT_OF(names)];
     return hr_doc_fields(r->doc, map, &keys, values, r->problem) &&
@@ -304,35 +304,40 @@ static bool read_expect(const struct reader *r, hr_doc_node map)
            read_percent(r, values[1], "answers", &r->scenario->answers_ppm) &&
            read_time(r, values[2], "heals", &r->scenario->heals) &&
            read_tolerance(r, values[3], names[3], &r->scenario->wrongly_admitted) &&
-           read_tolerance(r, values[4], names[4], &r->scenario->wrongly_denied);
+           read_tolerance(r, values[4], names[4], &r->scenario->wrongly_denied) &&
+           (values[5] == 0 || hr_doc_bool(r->doc, values[5], names[5], &r->scenario->is_masked, r->problem));
 }
 
 /* --- faults --- */
 
-static bool is_of(struct hr_span regions, struct hr_span region)
+#define NO_REGION UINT32_MAX
+
+/* Its place in the cluster. */
+static uint32_t find_region(const struct hr_scenario *scenario, struct hr_span name)
 {
-    while (regions.bytes > 0) {
+    struct hr_span regions = hr_span_of(scenario->regions);
+    for (uint32_t place = 0; regions.bytes > 0; place++) {
         const char *comma = memchr(regions.at, ',', regions.bytes);
         size_t bytes = comma == NULL ? regions.bytes : (size_t)(comma - regions.at);
-        if (hr_span_equal((struct hr_span){regions.at, bytes}, region)) {
-            return true;
+        if (hr_span_equal((struct hr_span){regions.at, bytes}, name)) {
+            return place;
         }
         bytes += comma != NULL;
         regions = (struct hr_span){regions.at + bytes, regions.bytes - bytes};
     }
-    return false;
+    return NO_REGION;
 }
 
 static bool is_region(const struct hr_scenario *scenario, const char *name)
 {
-    return is_of(hr_span_of(scenario->regions), hr_span_of(name));
+    return find_region(scenario, hr_span_of(name)) != NO_REGION;
 }
 
 /* "us-1" or "us-owner". */
 static bool is_node(const struct hr_scenario *scenario, const char *name)
 {
     const char *dash = strrchr(name, '-');
-    if (dash == NULL || !is_of(hr_span_of(scenario->regions), (struct hr_span){name, (size_t)(dash - name)})) {
+    if (dash == NULL || find_region(scenario, (struct hr_span){name, (size_t)(dash - name)}) == NO_REGION) {
         return false;
     }
     char *end = NULL;
@@ -371,6 +376,97 @@ static bool check_subject(const struct reader *r, hr_doc_node node, struct hr_fa
 static bool read_subject(const struct reader *r, hr_doc_node node, const char *what, struct hr_fault_plan *fault)
 {
     return read_text(r, node, what, sizeof(fault->subject), fault->subject) && check_subject(r, node, fault);
+}
+
+static bool add_word(struct hr_span word, struct hr_fault_plan *fault)
+{
+    char *text = fault->subject[0] == '\0' ? fault->subject : fault->argument;
+    if (text[0] != '\0' || word.bytes == 0 || word.bytes > HR_CONFIG_NAME_BYTES_MAX || word.at[0] == '\0') {
+        return false;
+    }
+    memcpy(text, word.at, word.bytes);
+    text[word.bytes] = '\0';
+    return true;
+}
+
+/* The last two are the bytes of a no-break space, which text from a web page has. All valid words are ASCII. */
+static bool is_separator(char c)
+{
+    return c == ' ' || c == '\t' || c == ',' || c == '\xc2' || c == '\xa0';
+}
+
+static bool add_words(struct hr_span text, struct hr_fault_plan *fault)
+{
+    size_t begin = 0;
+    for (size_t i = 0; i <= text.bytes; i++) {
+        if (i < text.bytes && !is_separator(text.at[i])) {
+            continue;
+        }
+        if (i > begin && !add_word((struct hr_span){text.at + begin, i - begin}, fault)) {
+            return false;
+        }
+        begin = i + 1;
+    }
+    return true;
+}
+
+/* Takes a fault's subject and its argument, if any, from `eu us` as in a schedule or from `[eu, us]`. */
+static bool take_words(const struct hr_doc *doc, hr_doc_node node, struct hr_fault_plan *fault)
+{
+    if (hr_doc_kind(doc, node) != HR_DOC_LIST) {
+        return add_words(hr_doc_text(doc, node), fault);
+    }
+    for (hr_doc_node item = hr_doc_first(doc, node); item != 0; item = hr_doc_next(doc, item)) {
+        if (!add_word(hr_doc_text(doc, item), fault)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool read_cut(const struct reader *r, hr_doc_node node, struct hr_fault_plan *fault)
+{
+    static const enum hr_local_cut cuts[] = {[HR_LIVE_FAULT_CUT] = HR_LOCAL_CUT,
+                                             [HR_LIVE_FAULT_ONE_WAY] = HR_LOCAL_MUTE,
+                                             [HR_LIVE_FAULT_MUTE] = HR_LOCAL_MUTE,
+                                             [HR_LIVE_FAULT_DEAF] = HR_LOCAL_DEAF};
+    const char *name = hr_deed_name(fault->deed);
+    if (!take_words(r->doc, node, fault)) {
+        return hr_doc_fault(r->doc, node, r->problem, "%s takes one region or two, such as `%s: eu us`", name, name);
+    }
+    bool has_peer = fault->argument[0] != '\0';
+    uint32_t region = find_region(r->scenario, hr_span_of(fault->subject));
+    uint32_t peer = find_region(r->scenario, hr_span_of(fault->argument));
+    if (has_peer && (region == NO_REGION || peer == NO_REGION || region == peer)) {
+        return hr_doc_fault(r->doc, node, r->problem, "%s needs two different regions of the cluster, which has %s",
+                            name, r->scenario->regions);
+    }
+    if (region == NO_REGION) {
+        return hr_doc_fault(r->doc, node, r->problem, "%s needs a region of the cluster", name);
+    }
+
+    for (uint32_t other = 0; other < HR_LOCAL_REGIONS_MAX; other++) {
+        if (has_peer ? other == peer : other != region) {
+            hr_local_cuts_change(&fault->cuts, region, cuts[fault->deed], other);
+        }
+    }
+    return true;
+}
+
+static bool read_step(const struct reader *r, hr_doc_node node, struct hr_fault_plan *fault)
+{
+    hr_ns step = 0;
+    bool is_read = take_words(r->doc, node, fault);
+    const char *size = fault->argument + (fault->argument[0] == '+');
+    if (!is_read || !hr_notation_duration(hr_span_of(size), &step)) {
+        return hr_doc_fault(r->doc, node, r->problem,
+                            "step-wall takes a region or node, and a duration, such as `step-wall: us -32d`");
+    }
+    if (llabs(step) > HR_SCENARIO_STEP_DAYS_MAX * HR_S_PER_DAY * HR_NS_PER_S) {
+        return hr_doc_fault(r->doc, node, r->problem, "step-wall steps by %dd at most", HR_SCENARIO_STEP_DAYS_MAX);
+    }
+    fault->wall_ms = step / HR_NS_PER_MS;
+    return check_subject(r, node, fault);
 }
 
 static bool read_clock(const struct reader *r, hr_doc_node map, struct hr_fault_plan *fault)
@@ -415,10 +511,16 @@ static bool read_deed(const struct reader *r, hr_doc_node map, const hr_doc_node
     if (count != 1) {
         return hr_doc_fault(
             r->doc, map, r->problem,
-            "a fault needs one of cut, mute, deaf, dead_flow, bandwidth, delay, loss, starve, kill, stop, "
-            "pause, fill, slow, abort, move, stale_dns, silent_dns and clock");
+            "a fault needs one of cut, cut-one-way, mute, deaf, dead_flow, bandwidth, delay, loss, starve, kill, stop, "
+            "pause, fill, slow, abort, move, stale_dns, silent_dns, step-wall and clock");
     }
     hr_doc_node node = values[fault->deed];
+    if (hr_deed_is_cut(fault->deed)) {
+        return read_cut(r, node, fault);
+    }
+    if (fault->deed == HR_LIVE_FAULT_STEP_WALL) {
+        return read_step(r, node, fault);
+    }
     if (fault->deed == HR_LIVE_FAULT_CLOCK) {
         return read_clock(r, node, fault);
     }
@@ -452,6 +554,7 @@ static bool add_fault(const struct reader *r, hr_doc_node map, const struct hr_f
     for (uint32_t number = 1; number <= count; number++) {
         struct hr_fault_plan *added = &scenario->faults[scenario->fault_count++];
         *added = *fault;
+        added->is_of_region = count == scenario->nodes_each;
         if (is_of_each) { /* the plan has seen to it that such a name fits */
             (void)snprintf(added->subject + bytes, sizeof(added->subject) - bytes, "-%u", number);
         }
@@ -520,6 +623,10 @@ static bool read_all(const struct reader *r)
         return hr_doc_fault(r->doc, values[9], r->problem,
                             "`customers` replaces `cap`: remove `cap` and `expect.reserve`");
     }
+    if (scenario->is_masked && scenario->customers.count > HR_SCENARIO_MASKED_CUSTOMERS_MAX) {
+        return hr_doc_fault(r->doc, values[9], r->problem, "with `masked`, count must be %d at most",
+                            HR_SCENARIO_MASKED_CUSTOMERS_MAX);
+    }
     return scenario->lasts >= HR_NS_PER_S || hr_doc_fault(r->doc, root, r->problem, "lasts must be 1s or more");
 }
 
@@ -586,6 +693,11 @@ void hr_scenario_write_limits(const struct hr_scenario *scenario, FILE *out)
                       "  - {name: ledger, when: {tenant: \"*\"}, algorithm: token_bucket, rate: 1/d, burst: 1000M,\n"
                       "     durability: %s, on_unavailable: deny}\n",
                       hr_scenario_ledger_name(scenario->ledger));
+    }
+    if (scenario->is_masked) { /* no bucket depends on the date; this never runs out either */
+        (void)fputs("  - {name: monthly, key: [tenant], quota: 1000M/month, scope: global, cap: loose,\n"
+                    "     on_partition: whole}\n",
+                    out);
     }
 }
 

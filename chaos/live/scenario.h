@@ -20,6 +20,7 @@
 #include "base/span.h"
 #include "base/units.h"
 #include "chaos/sim/notation.h"
+#include "cli/local/local_links.h"
 #include "cli/local/local_plan.h"
 #include "limiter/policy/amount_text.h"
 #include "limiter/policy/limit.h"
@@ -30,11 +31,13 @@
 #define HR_SCENARIO_STRIKES_MAX 1024 /* of all faults: one that repeats strikes often */
 #define HR_SCENARIO_TEXT_BYTES_MAX 255
 #define HR_SCENARIO_LASTS_NS_MAX (3600 * HR_NS_PER_S)
+#define HR_SCENARIO_STEP_DAYS_MAX 40
 
 enum hr_live_fault_kind {
-    HR_LIVE_FAULT_CUT,       /* a region: nothing passes between it and the others */
-    HR_LIVE_FAULT_MUTE,      /* a region: nothing that it sends reaches the others */
-    HR_LIVE_FAULT_DEAF,      /* a region: nothing that the others send reaches it */
+    HR_LIVE_FAULT_CUT,       /* a region: nothing passes between it and a peer, or all others */
+    HR_LIVE_FAULT_ONE_WAY,   /* the simulator's name for the next */
+    HR_LIVE_FAULT_MUTE,      /* the same for only what it sends */
+    HR_LIVE_FAULT_DEAF,      /* the same for only what it receives */
     HR_LIVE_FAULT_DEAD_FLOW, /* a region: one of its connections to another loses all packets */
     HR_LIVE_FAULT_BANDWIDTH, /* between all regions, each way */
     HR_LIVE_FAULT_DELAY,     /* the same */
@@ -51,13 +54,24 @@ enum hr_live_fault_kind {
     HR_LIVE_FAULT_STALE_DNS,  /* a node's name keeps its address */
     HR_LIVE_FAULT_SILENT_DNS, /* queries for a node's name get no answer */
 
-    HR_LIVE_FAULT_CLOCK, /* a node's clocks go wrong by so much, or more and more */
+    HR_LIVE_FAULT_STEP_WALL, /* a node's wall clock is stepped, and later stepped back */
+    HR_LIVE_FAULT_CLOCK,     /* a node's clocks go wrong by so much, or more and more */
 };
 #define HR_LIVE_FAULT_COUNT (HR_LIVE_FAULT_CLOCK + 1)
 
 static inline bool hr_deed_is_of_node(enum hr_live_fault_kind deed)
 {
     return deed >= HR_LIVE_FAULT_KILL;
+}
+
+static inline bool hr_deed_is_cut(enum hr_live_fault_kind deed)
+{
+    return deed <= HR_LIVE_FAULT_DEAF;
+}
+
+static inline bool hr_deed_is_of_clock(enum hr_live_fault_kind deed)
+{
+    return deed >= HR_LIVE_FAULT_STEP_WALL;
 }
 
 const char *hr_deed_name(enum hr_live_fault_kind deed);
@@ -69,11 +83,14 @@ struct hr_fault_plan {
     /* A region, a node as us-1, or us-owner: the node that answers for the cap in its region; of delay and loss, how
      * much. What a file does to all nodes of a region is a fault for each of them here. */
     char subject[HR_CONFIG_NAME_BYTES_MAX + 1];
-    uint32_t loss_ppm;          /* of a loss, as a number */
-    uint64_t bits_per_s;        /* of a bandwidth */
-    hr_ns sync_delay;           /* of a slow disk */
-    int64_t steady_ms, wall_ms; /* of a clock */
-    int32_t drift_ppm;          /* of both clocks: of each second so many millionths more */
+    char argument[HR_CONFIG_NAME_BYTES_MAX + 1]; /* as written: the peer of a cut, or the size of a step; or empty */
+    bool is_of_region;                           /* it befalls all nodes of the subject's region */
+    struct hr_local_cuts cuts;                   /* of a cut */
+    uint32_t loss_ppm;                           /* of a loss, as a number */
+    uint64_t bits_per_s;                         /* of a bandwidth */
+    hr_ns sync_delay;                            /* of a slow disk */
+    int64_t steady_ms, wall_ms;                  /* of a clock */
+    int32_t drift_ppm;                           /* of both clocks: of each second so many millionths more */
 };
 
 /* A cap's bucket is never stored. So for faults of disks and processes all requests may be counted by a second limit,
@@ -92,6 +109,7 @@ struct hr_scenario_customers {
     bool is_strict;
 };
 #define HR_SCENARIO_CUSTOMERS_MAX 10000000
+#define HR_SCENARIO_MASKED_CUSTOMERS_MAX 100000 /* each then has a model */
 
 /* The most wrong decisions of one kind, as a part of what a central limiter admits. */
 struct hr_scenario_tolerance {
@@ -119,6 +137,7 @@ struct hr_scenario {
     uint32_t answers_ppm;      /* of the requests, so many are answered */
     hr_ns heals;               /* after the last fault all is well within this */
     struct hr_scenario_tolerance wrongly_admitted, wrongly_denied;
+    bool is_masked; /* the limits hold as if there were no fault, and `status` reports it (run_masked.h) */
 };
 
 /* Replaces a scenario's own cluster, except where it is empty or 0. */
@@ -134,7 +153,7 @@ HR_MUST bool hr_scenario_read(struct hr_doc *doc, const struct hr_scenario_clust
 HR_MUST bool hr_scenario_parse(struct hr_span text, const char *path, struct hr_scenario *ret_scenario,
                                struct hr_problem *ret_problem);
 
-/* The limits file with its cap or its customers' limit, and its ledger. */
+/* The limits file with its cap or its customers' limit, its ledger, and a quota if faults are to be masked. */
 void hr_scenario_write_limits(const struct hr_scenario *scenario, FILE *out);
 
 /* The same in other time: when faults strike and how long they last, but not how often those that repeat do. */

@@ -2,6 +2,7 @@
 #include "chaos/report/page.h"
 
 _Static_assert(HR_LOCAL_REGIONS_MAX <= HR_SIM_REGIONS_MAX, "a chart tells all regions apart");
+_Static_assert(HR_RUN_TITLE_BYTES <= sizeof((struct hr_page_fault){0}.title), "a fault's title fits");
 
 /* The run, and its faults in the order of beginnings. */
 struct page {
@@ -17,7 +18,7 @@ static enum hr_page_track track_of(enum hr_live_fault_kind deed)
     if (deed <= HR_LIVE_FAULT_LOSS) {
         return HR_PAGE_NETWORK;
     }
-    if (deed == HR_LIVE_FAULT_CLOCK) {
+    if (hr_deed_is_of_clock(deed)) {
         return HR_PAGE_CLOCK;
     }
     return deed == HR_LIVE_FAULT_FILL || deed == HR_LIVE_FAULT_SLOW ? HR_PAGE_DISK : HR_PAGE_PROCESS;
@@ -49,8 +50,7 @@ static void find_faults(struct page *page)
         }
         struct hr_page_fault *it = &page->faults[page->fault_count++];
         *it = (struct hr_page_fault){strike->at, end_of(run, strike->strike), track_of(fault->deed), ""};
-        (void)snprintf(it->title, sizeof(it->title), "%s %s", hr_deed_name(fault->deed),
-                       is_of_node ? plan->nodes[node].name : fault->subject);
+        hr_run_strike_title(run, strike, it->title);
     }
 }
 
@@ -103,9 +103,12 @@ static void put_checks(const struct hr_run *run, FILE *out)
     hr_page_table("checks", columns, sizeof(columns) / sizeof(columns[0]), out);
     for (uint32_t i = 0; i < run->check_count; i++) {
         const struct hr_run_check *check = &run->checks[i];
-        (void)fprintf(out, "<tr><td><code>%s</code></td><td class=\"%s\">%s</td><td>%s</td><td>%s</td></tr>",
-                      check->name, check->is_held ? "good" : "bad", check->is_held ? "held" : "violated", check->bound,
+        (void)fprintf(out, "<tr><td><code>%s</code></td><td class=\"%s\">%s</td><td>%s</td><td>%s", check->name,
+                      check->is_held ? "good" : "bad", check->is_held ? "held" : "violated", check->bound,
                       check->measured);
+        (void)fputs(check->example[0] != '\0' ? "<br>" : "", out);
+        hr_page_text(hr_span_of(check->example), out);
+        (void)fputs("</td></tr>", out);
     }
     hr_page_table_end(out);
 }

@@ -4,18 +4,26 @@
 #include "chaos/live/run.h"
 #include "node/text/value_text.h"
 
-void hr_run_print_strike(const struct hr_run *run, const struct hr_strike_plan *strike)
+void hr_run_strike_title(const struct hr_run *run, const struct hr_strike_plan *strike,
+                         char ret_title[HR_RUN_TITLE_BYTES])
 {
     const struct hr_fault_plan *fault = &run->scenario.faults[strike->fault];
     uint32_t node = run->struck[strike->strike].node;
     const char *subject = node < run->local.plan.node_count ? run->local.plan.nodes[node].name : fault->subject;
+    (void)snprintf(ret_title, HR_RUN_TITLE_BYTES, "%s %s%s%s", hr_deed_name(fault->deed), subject,
+                   fault->argument[0] != '\0' ? " " : "", fault->argument);
+}
+
+void hr_run_print_strike(const struct hr_run *run, const struct hr_strike_plan *strike)
+{
+    char title[HR_RUN_TITLE_BYTES];
     hr_ns at = hr_run_load_elapsed(run->load);
     if (run->is_quiet) {
         return;
     }
-    (void)printf("%4lld.%lld s  %s%s %s\n", (long long)(at / HR_NS_PER_S),
-                 (long long)(at % HR_NS_PER_S / (HR_NS_PER_S / 10)), strike->is_over ? "end of " : "",
-                 hr_deed_name(fault->deed), subject);
+    hr_run_strike_title(run, strike, title);
+    (void)printf("%4lld.%lld s  %s%s\n", (long long)(at / HR_NS_PER_S),
+                 (long long)(at % HR_NS_PER_S / (HR_NS_PER_S / 10)), strike->is_over ? "end of " : "", title);
     (void)fflush(stdout); /* whether it could be written, main asks at the end */
 }
 
@@ -59,11 +67,13 @@ void hr_run_find(const struct hr_run *run, struct hr_findings *ret_findings)
     *ret_findings = (struct hr_findings){.central = &run->central.results, .phases = hr_run_phase_names};
     hr_findings_add_gaps(ret_findings, run->limits, run->traffic, hr_run_unanswered(&total));
     if (run->traffic != NULL) {
-        hr_notes_add(
-            &ret_findings->gaps,
-            "the checks cap, burst, reserve, ledger and denied_under_85 need the scenario's own limit and load");
+        hr_notes_add(&ret_findings->gaps, "the checks %s need the scenario's own limit and load",
+                     run->scenario.is_masked ? "cap, burst, reserve and ledger"
+                                             : "cap, burst, reserve, ledger and denied_under_85");
     }
-    if (run->traffic != NULL && !run->scenario.wrongly_admitted.is_set && !run->scenario.wrongly_denied.is_set) {
+    if (run->scenario.is_masked) {
+        hr_run_masked_add_gaps(run, ret_findings);
+    } else if (run->traffic != NULL && !run->scenario.wrongly_admitted.is_set && !run->scenario.wrongly_denied.is_set) {
         hr_notes_add(&ret_findings->gaps,
                      "wrong decisions do not fail the run, since the scenario expects no bound on them");
     }
@@ -86,6 +96,9 @@ void hr_run_print(const struct hr_run *run)
         const struct hr_run_check *check = &run->checks[i];
         (void)printf("%-16s %-34s %-26s %s\n", check->name, check->bound, check->measured,
                      check->is_held ? "held" : "VIOLATED");
+        if (check->example[0] != '\0') {
+            (void)printf("  %s\n", check->example);
+        }
     }
 }
 
@@ -134,8 +147,13 @@ void hr_run_print_json(const struct hr_run *run)
     for (uint32_t i = 0; i < run->check_count; i++) {
         const struct hr_run_check *check = &run->checks[i];
         has_held = has_held && check->is_held;
-        (void)printf("%s{\"check\":\"%s\",\"bound\":\"%s\",\"measured\":\"%s\",\"held\":%s}", i == 0 ? "" : ",",
+        (void)printf("%s{\"check\":\"%s\",\"bound\":\"%s\",\"measured\":\"%s\",\"held\":%s", i == 0 ? "" : ",",
                      check->name, check->bound, check->measured, check->is_held ? "true" : "false");
+        if (check->example[0] != '\0') {
+            (void)fputs(",\"example\":", stdout);
+            hr_text_print_json(stdout, hr_span_of(check->example));
+        }
+        (void)putchar('}');
     }
     (void)printf("],\"held\":%s}\n", has_held ? "true" : "false");
 }

@@ -73,6 +73,31 @@ static void the_cap_holds_up_to_its_bound_and_not_beyond(void **state)
     assert_string_equal(judge("cap")->measured, "1053, overshoot 1");
 }
 
+static void a_masked_fault_denies_no_honest_customer_and_is_reported(void **state)
+{
+    struct hr_problem problem;
+    struct hr_limit_comparison limits[2] = {{.name = "strict", .phases[HR_PHASE_FAULTS] = {.decided = 9}},
+                                            {.name = "loose", .phases[HR_PHASE_FAULTS] = {.decided = 9}}};
+    struct hr_limits_file *file = hr_limits_file_parse(HR_SPAN("limits: [{name: strict, rate: 9/s, scope: global},"
+                                                               " {name: loose, rate: 9/s, scope: global, cap: loose}]"),
+                                                       "l.yaml", &problem);
+    (void)state;
+    run.limits = file;
+    run.central.results = (struct hr_comparisons){.limit_count = 2, .limits = limits};
+    run.scenario.is_masked = true;
+    run.masked = (struct hr_run_masked){.counted.judged = 9, .looked_for = 2, .reported = 2};
+    assert_true(judge("counted")->is_held && judge("denied_under_85")->is_held && judge("reported")->is_held);
+    uint32_t checks = run.check_count;
+
+    run.masked.counted.misses = run.masked.honest_denials = run.masked.reported = 1;
+    assert_false(judge("counted")->is_held || judge("denied_under_85")->is_held || judge("reported")->is_held);
+
+    run.masked = (struct hr_run_masked){.excuses.has_split = true}; /* nothing to judge is no pass */
+    hr_run_judge(&run);
+    assert_int_equal(run.check_count, checks - 3);
+    hr_limits_file_free(file);
+}
+
 static void wrong_decisions_are_tolerated_up_to_the_expected_part(void **state)
 {
     struct hr_comparison *comparison = run.central.results.all;
@@ -281,6 +306,7 @@ static void a_process_that_ends_by_itself_is_a_violation(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(a_masked_fault_denies_no_honest_customer_and_is_reported, set_up),
         cmocka_unit_test_setup(wrong_decisions_are_tolerated_up_to_the_expected_part, set_up),
         cmocka_unit_test_setup(the_cap_holds_up_to_its_bound_and_not_beyond, set_up),
         cmocka_unit_test_setup(an_answer_that_comes_late_is_within_a_longer_time, set_up),

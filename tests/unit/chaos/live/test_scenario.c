@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "chaos/live/run.h"
 #include "chaos/live/scenario.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
@@ -87,11 +88,78 @@ static void what_befalls_a_region_befalls_each_of_its_nodes(void **state)
     assert_int_equal(scenario.faults[4].sync_delay, 50 * HR_NS_PER_MS);
 }
 
-static void a_mistake_is_refused_at_its_place(void **state)
+/* As "01 10": the senders and receivers of the links that all faults together cut. */
+static const char *links_cut(bool *ret_is_split)
+{
+    static char text[64];
+    bool is_in_force[HR_SCENARIO_FAULTS_MAX];
+    size_t used = 0;
+    memset(is_in_force, true, sizeof(is_in_force));
+    const struct hr_local_cuts cuts = hr_run_cuts(&scenario, is_in_force);
+    for (unsigned link = 0; link < 9; link++) {
+        if (cuts.is_cut[link / 3][link % 3]) {
+            used += (size_t)snprintf(text + used, sizeof(text) - used, " %u%u", link / 3, link % 3);
+        }
+    }
+    *ret_is_split = hr_run_is_split(&cuts, 3);
+    return text + 1;
+}
+
+static void a_cut_takes_a_region_or_a_pair_and_a_direction(void **state)
 {
     static const struct {
-        const char *text, *what, *where;
+        const char *text, *links;
+        bool is_split;
     } rows[] = {
+        {"faults: [{cut: us}]", "01 10 12 21", true},
+        {"faults: [{mute: us}]", "10 12", true},
+        {"faults: [{cut-one-way: us}]", "10 12", true},
+        {"faults: [{deaf: us}]", "01 21", true},
+        {"faults: [{cut: eu us}]", "01 10", false},
+        {"faults: [{cut: [ap, eu]}]", "02 20", false},
+        {"faults: [{cut: 'eu, us'}]", "01 10", false},
+        {"faults: [{cut-one-way: us\u00a0 eu}]", "10", false},
+        {"faults: [{deaf: us eu}]", "01", false},
+        {"faults: [{cut: eu us}, {cut-one-way: ap us}]", "01 10 21", true},
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        bool is_split = false;
+        must_parse(rows[i].text);
+        assert_string_equal(links_cut(&is_split), rows[i].links);
+        assert_int_equal(is_split, rows[i].is_split);
+    }
+}
+
+static void a_step_of_a_region_steps_each_of_its_nodes(void **state)
+{
+    (void)state;
+    must_parse("faults: [{step-wall: us -40d}, {step-wall: [eu-2, +5s]}]\n");
+    assert_int_equal(scenario.fault_count, 3);
+    assert_string_equal(scenario.faults[1].subject, "us-2");
+    assert_int_equal(scenario.faults[1].wall_ms, -40 * HR_S_PER_DAY * 1000);
+    assert_int_equal(scenario.faults[2].wall_ms, 5000);
+    assert_true(scenario.faults[1].is_of_region && !scenario.faults[2].is_of_region);
+}
+
+struct refusal {
+    const char *text, *what, *where;
+};
+
+static void expect_refusals(const struct refusal *rows, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct hr_problem problem;
+        if (parse(rows[i].text, &problem) || strstr(problem.what, rows[i].what) == NULL ||
+            strcmp(problem.where, rows[i].where) != 0) {
+            fail_msg("row %zu: %s (%s)", i, problem.what, problem.where);
+        }
+    }
+}
+
+static void a_mistake_is_refused_at_its_place(void **state)
+{
+    static const struct refusal rows[] = {
         {"nmae: x\n", "nmae", "s.yaml:1:1"},
         {"lasts: 0s\n", "lasts must be 1s or more", "s.yaml:1:1"},
         {"customers: {count: 49}\n", "count must be 50 or more", "s.yaml:1:20"},
@@ -141,13 +209,29 @@ static void a_mistake_is_refused_at_its_place(void **state)
         {"faults: [{cut: us, every: 10ms, for: 1ms, until: 9s}]\n", "`every` must be 100ms or more", "s.yaml:1:10"},
     };
     (void)state;
-    for (size_t i = 0; i < COUNT_OF(rows); i++) {
-        struct hr_problem problem;
-        if (parse(rows[i].text, &problem) || strstr(problem.what, rows[i].what) == NULL ||
-            strcmp(problem.where, rows[i].where) != 0) {
-            fail_msg("row %zu: %s (%s)", i, problem.what, problem.where);
-        }
-    }
+    expect_refusals(rows, COUNT_OF(rows));
+}
+
+static void a_mistake_in_a_cut_or_a_step_is_refused_at_its_place(void **state)
+{
+    static const struct refusal rows[] = {
+        {"faults: [{cut: eu de}]\n", "two different regions of the cluster, which has eu,us,ap", "s.yaml:1:16"},
+        {"faults: [{cut: eu eu}]\n", "cut needs two different regions", "s.yaml:1:16"},
+        {"faults: [{cut: eu-1 us}]\n", "cut needs two different regions", "s.yaml:1:16"},
+        {"faults: [{cut: eu us ap}]\n", "cut takes one region or two", "s.yaml:1:16"},
+        {"faults: [{cut: [eu, [us]]}]\n", "cut takes one region or two", "s.yaml:1:16"},
+        {"faults: [{cut: []}]\n", "cut needs a region", "s.yaml:1:16"},
+        {"faults: [{cut: {eu: us}}]\n", "cut needs a region", "s.yaml:1:16"},
+        {"faults: [{step-wall: us}]\n", "such as `step-wall: us -32d`", "s.yaml:1:22"},
+        {"faults: [{step-wall: us 32}]\n", "such as `step-wall: us -32d`", "s.yaml:1:22"},
+        {"faults: [{step-wall: us 41d}]\n", "40d at most", "s.yaml:1:22"},
+        {"faults: [{step-wall: us -40d1s}]\n", "40d at most", "s.yaml:1:22"},
+        {"faults: [{step-wall: de 1d}]\n", "step-wall needs a node", "s.yaml:1:22"},
+        {"expect: {masked: 1}\n", "masked", "s.yaml:1:18"},
+        {"customers: {count: 100001}\nexpect: {masked: true}\n", "100000 at most", "s.yaml:1:12"},
+    };
+    (void)state;
+    expect_refusals(rows, COUNT_OF(rows));
 }
 
 static void no_prefix_of_a_text_is_read_beyond_its_end(void **state)
@@ -239,7 +323,10 @@ int main(void)
         cmocka_unit_test(those_that_come_with_the_program_are_good_and_named_as_listed),
         cmocka_unit_test(a_text_is_read_in_full),
         cmocka_unit_test(what_befalls_a_region_befalls_each_of_its_nodes),
+        cmocka_unit_test(a_cut_takes_a_region_or_a_pair_and_a_direction),
+        cmocka_unit_test(a_step_of_a_region_steps_each_of_its_nodes),
         cmocka_unit_test(a_mistake_is_refused_at_its_place),
+        cmocka_unit_test(a_mistake_in_a_cut_or_a_step_is_refused_at_its_place),
         cmocka_unit_test(no_prefix_of_a_text_is_read_beyond_its_end),
         cmocka_unit_test(strikes_come_in_the_order_of_time_and_each_is_undone),
         cmocka_unit_test(a_drift_goes_on_in_steps_until_it_is_over),
