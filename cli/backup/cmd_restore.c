@@ -1,7 +1,9 @@
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/backup/session.h"
 #include "cli/commands.h"
@@ -260,16 +262,33 @@ static struct hr_span bytes_of(const struct input *input)
     return (struct hr_span){input->file.at, input->file.bytes};
 }
 
+/* A wrong file may be far larger than memory, so its start is judged first. If that cannot be read, hr_file_read will
+ * say why. */
+static const char *preamble_fault(const char *path)
+{
+    char start[64];
+    const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) {
+        return NULL;
+    }
+    const ssize_t bytes = pread(fd, start, sizeof(start), 0);
+    (void)close(fd);
+    return bytes == (ssize_t)sizeof(start) ? hr_backup_preamble_fault((struct hr_span){start, sizeof(start)}) : NULL;
+}
+
 static int read_input(struct input *input)
 {
     struct hr_problem problem;
     struct hr_backup_record record;
     struct stat about;
-    if (!hr_file_read(input->path, stat(input->path, &about) == 0 ? (size_t)about.st_size : 0, &input->file,
-                      &problem)) {
-        return hr_cmd_fail(&problem);
+    const char *fault = preamble_fault(input->path);
+    if (fault == NULL) {
+        const size_t bytes = stat(input->path, &about) == 0 ? (size_t)about.st_size : 0;
+        if (!hr_file_read(input->path, bytes, &input->file, &problem)) {
+            return hr_cmd_fail(&problem);
+        }
+        fault = hr_backup_file_fault(bytes_of(input));
     }
-    const char *fault = hr_backup_file_fault(bytes_of(input));
     if (fault != NULL) {
         (void)hr_problem_set(&problem, input->path, fault);
         return hr_cmd_fail(&problem);

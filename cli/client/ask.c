@@ -169,13 +169,20 @@ static int print_flag(const struct hr_ask *ask, struct hr_client *client, const 
     return is_set ? HR_EXIT_DONE : HR_EXIT_FAILED;
 }
 
+int hr_ask_flag_of(const struct hr_ask *ask, struct hr_client *client, const struct hr_params *params,
+                   const struct hr_ask_flag *flag)
+{
+    struct hr_span result;
+    const int status = hr_ask_call(client, flag->method, params, &result);
+    return status == HR_EXIT_DONE ? print_flag(ask, client, flag, result) : status;
+}
+
 int hr_ask_flag(const struct hr_ask *ask, const struct hr_params *params, const struct hr_ask_flag *flag)
 {
     struct hr_client client;
-    struct hr_span result;
-    int status = hr_ask_once(ask, &client, flag->method, params, &result);
+    int status = hr_ask_open(ask, &client);
     if (status == HR_EXIT_DONE) {
-        status = print_flag(ask, &client, flag, result);
+        status = hr_ask_flag_of(ask, &client, params, flag);
         hr_client_close(&client);
     }
     return status;

@@ -142,6 +142,10 @@ struct hr_ask_flag {
 };
 HR_MUST int hr_ask_flag(const struct hr_ask *ask, const struct hr_params *params, const struct hr_ask_flag *flag);
 
+/* The same on a client that is open, and stays so. */
+HR_MUST int hr_ask_flag_of(const struct hr_ask *ask, struct hr_client *client, const struct hr_params *params,
+                           const struct hr_ask_flag *flag);
+
 /* Says that the node's answer is not what the method answers. HR_EXIT_UNREACHABLE. */
 int hr_ask_garbage(const struct hr_client *client);
 

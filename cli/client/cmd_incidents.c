@@ -15,7 +15,8 @@ static const struct hr_help help = {
               "\n"
               "Lists the faults that may have made usage inexact, in all regions, the latest first.\n"
               "After a brief one, a figure is off by at most what that customer sent during it, plus units\n"
-              "preallocated or lent. After a loss, it may be off by any amount.\n",
+              "preallocated or lent. After a loss, it may be off by any amount.\n"
+              "A node that is down now, or a lost majority, is named on standard error.\n",
     .after = "Exit status: 0 it answered, with incidents or not, 2 wrong usage, 3 the node did not answer.\n",
 };
 
@@ -71,6 +72,30 @@ static enum hr_err print(const struct hr_ask *ask, struct hr_span result)
     return err;
 }
 
+/* An incident may be recorded only after its fault has ended, so an empty list does not mean that all is well. */
+static void warn_of_current_faults(struct hr_client *client)
+{
+    static const struct hr_params none;
+    struct hr_span status;
+    struct hr_items problems;
+    if (hr_client_call(client, HR_METHOD_STATUS, &none, &status) != HR_CLIENT_ANSWERED ||
+        hr_items_begin(hr_pairs_find(status, HR_SPAN("problems")), &problems) != HR_OK) {
+        return;
+    }
+    char node[HR_NODE_NAME_BYTES_MAX + 1] = "";
+    hr_map_read_optional(status, (const struct hr_map_field[]){{"node", HR_COPY_TO(node)}, {0}});
+    (void)fflush(stdout);
+    for (struct hr_span problem; hr_items_next(&problems, &problem);) {
+        char kind[32] = "", what[1024] = "";
+        hr_map_read_optional(
+            problem, (const struct hr_map_field[]){{"kind", HR_COPY_TO(kind)}, {"what", HR_COPY_TO(what)}, {0}});
+        if (strcmp(kind, "no_majority") == 0 || strcmp(kind, "member_down") == 0) {
+            (void)fprintf(stderr, "warning: %s reports %s now, which this list may lack until it ends: %s\n", node,
+                          kind, what);
+        }
+    }
+}
+
 int hr_cmd_incidents(int argc, char **argv)
 {
     struct hr_ask ask;
@@ -83,6 +108,7 @@ int hr_cmd_incidents(int argc, char **argv)
     int status = hr_ask_once(&ask, &client, HR_METHOD_INCIDENTS, NULL, &result);
     if (status == HR_EXIT_DONE) {
         status = print(&ask, result) == HR_OK ? HR_EXIT_DONE : hr_ask_garbage(&client);
+        warn_of_current_faults(&client);
         hr_client_close(&client);
     }
     return status;

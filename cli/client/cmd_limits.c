@@ -24,7 +24,8 @@ static const struct hr_help help = {
               "would restart. It changes nothing.\n"
               "put applies FILE, which holds one limit or a limits file, to the whole cluster. It replaces\n"
               "limits of the same name. delete removes a limit from the whole cluster. Both survive restarts,\n"
-              "and overrule the limits file until revert hands the name back to it.\n",
+              "and overrule the limits file until revert hands the name back to it. A file's attributes,\n"
+              "lists, signals and rules are not put.\n",
     .after = "Exit status: 0 done, 1 diff found counts that would restart or end, 2 wrong usage, an invalid\n"
              "or refused limit, or no limit of that name, 3 the node did not answer.\n",
     .subcommands = "list get diff put delete revert",
@@ -242,6 +243,25 @@ static int put_all(const struct hr_ask *ask, const struct hr_doc *doc, hr_doc_no
     return status;
 }
 
+static void note_ignored_sections(const struct hr_policy *policy)
+{
+    const struct {
+        const char *name;
+        uint32_t count;
+    } sections[] = {{"attributes", policy->attribute_count},
+                    {"lists", policy->list_count},
+                    {"signals", policy->signal_count},
+                    {"rules", policy->rule_count}};
+    const char *before = "warning: put applies only limits, and ignores the file's ";
+    for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
+        if (sections[i].count > 0) {
+            (void)fprintf(stderr, "%s%s", before, sections[i].name);
+            before = ", ";
+        }
+    }
+    (void)fputs(". To change those, give the nodes the file, and run: headroom reload --all\n", stderr);
+}
+
 /* A limits file is judged whole here first, so that a mistake at its end does not leave half of it in force. */
 static int put_doc(const struct hr_ask *ask, const char *path, const struct hr_doc *doc)
 {
@@ -251,6 +271,9 @@ static int put_doc(const struct hr_ask *ask, const char *path, const struct hr_d
         struct hr_limits_file *file = hr_limits_file_load(path, &problem);
         if (file == NULL) {
             return hr_cmd_fail(&problem);
+        }
+        if (file->policy != NULL) {
+            note_ignored_sections(file->policy);
         }
         hr_limits_file_free(file);
     } else if (hr_doc_find(doc, hr_doc_root(doc), HR_SPAN("name")) == 0) {

@@ -68,18 +68,30 @@ void hr_backup_file_write(struct hr_le_writer *out, const struct hr_backup_recor
     hr_le_write_u64(out, *checksum);
 }
 
-const char *hr_backup_file_fault(struct hr_span file)
+const char *hr_backup_preamble_fault(struct hr_span start)
 {
-    struct hr_le_reader in = hr_le_reader_of(file);
-    struct hr_backup_record record;
-    struct hr_backup_origin origin;
+    struct hr_le_reader in = hr_le_reader_of(start);
     if (!hr_span_equal(hr_le_read_bytes(&in, MAGIC_BYTES), (struct hr_span){HR_BACKUP_PREAMBLE.at, MAGIC_BYTES})) {
         return "the file is not a Headroom backup";
     }
-    uint32_t version = hr_le_read_u32(&in);
+    const uint32_t version = hr_le_read_u32(&in);
     if (version > 1) {
         return "the file was written by a newer version of Headroom";
     }
+    return version == 0 ? "the file is truncated or damaged" : NULL;
+}
+
+const char *hr_backup_file_fault(struct hr_span file)
+{
+    const char *fault = hr_backup_preamble_fault(file);
+    if (fault != NULL) {
+        return fault;
+    }
+
+    struct hr_le_reader in = hr_le_reader_of(file);
+    struct hr_backup_record record;
+    struct hr_backup_origin origin;
+    (void)hr_le_read_bytes(&in, HR_BACKUP_PREAMBLE.bytes);
     uint64_t checksum = 0;
     for (size_t begin = in.used; hr_backup_record_read(&in, &record); begin = in.used) {
         checksum = hr_plain_hash(file.at + begin, in.used - begin, checksum);
@@ -87,7 +99,7 @@ const char *hr_backup_file_fault(struct hr_span file)
             return "the file is damaged: a checksum is wrong";
         }
         bool is_first = begin == HR_BACKUP_PREAMBLE.bytes;
-        in.failed |= version == 0 || is_first != (record.kind == HR_BACKUP_ORIGIN) ||
+        in.failed |= is_first != (record.kind == HR_BACKUP_ORIGIN) ||
                      (is_first && !hr_backup_origin_decode(record.payload, &origin));
         if (record.kind == HR_BACKUP_END && hr_le_is_at_end(&in)) {
             return NULL;

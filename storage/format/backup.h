@@ -61,6 +61,9 @@ bool hr_backup_origin_decode(struct hr_span payload, struct hr_backup_origin *re
 /* In a file, each record is followed by a checksum that also covers all records before it. *checksum starts at 0. */
 void hr_backup_file_write(struct hr_le_writer *out, const struct hr_backup_record *record, uint64_t *checksum);
 
+/* Checks the first HR_BACKUP_PREAMBLE.bytes of a file. Returns as the next does. */
+const char *hr_backup_preamble_fault(struct hr_span start);
+
 /* Checks a whole file. Returns NULL if it is sound, or else the cause as a sentence about "the file". */
 const char *hr_backup_file_fault(struct hr_span file);
 

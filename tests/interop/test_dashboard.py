@@ -316,6 +316,23 @@ class Support(Case):
               for action in ("overrides.set", "overrides.delete", "reset", "lists.remove"))])
         self.assert_well_behaved(tab)
 
+    def test_a_reset_warns_only_of_a_billed_quota(self):
+        node = self.node(has_auth=True, more=SAFE, limits=case.limits_file(
+            "name: billed, key: [org], quota: 10/month, keep_previous: true",
+            "name: free, key: [user], quota: 10/month"))
+        self.send([node], 1, org="acme", user="ann")
+        tab = self.sign_in(node, "admin")
+        for search, limit in ("org=acme", "billed"), ("user=ann", "free"):
+            tab.submit("#search", search)
+            tab.wait_for("#usage", f"{limit} 1 of 10")
+            tab.click("#usage button", "Reset")
+            text = tab.wait_for("#dialog", f"Reset {limit} for {search}")
+            for words in "missing from the bill", "headroom override set":
+                self.assertEqual(words in text, limit == "billed", text)
+            self.assert_fits(tab)
+            tab.click("#cancel")
+        self.assert_well_behaved(tab)
+
     def test_markup_networks_penalties_and_hashed_keys(self):
         node = self.node(has_auth=True, limits=SUPPORT, more=SAFE)
         self.send([node], 11, org=MARKUP)

@@ -148,6 +148,7 @@ static void pack_limit(const struct hr_limit *limit, struct hr_packer *out)
     hr_map_add_text(&map, "unit", hr_algorithm_has_calendar(rule->algorithm) ? units[rule->unit] : "");
     hr_map_add_number(&map, "capacity", rule->capacity);
     hr_map_add_flag(&map, "penalty", limit->penalty != NULL);
+    hr_map_add_flag(&map, "keep_previous", limit->keep_previous);
     hr_map_add_span(&map, "shard_by", limit->shard_by);
     hr_pack_array(hr_map_add(&map, "key"), limit->key_count);
     for (uint32_t i = 0; i < limit->key_count; i++) {

@@ -86,14 +86,16 @@ export function deleteOverride(limit, attributes, key) {
  * @param {string} limit
  * @param {Record<string, string>} attributes
  * @param {Record<string, string>} key
- * @param {string} where
+ * @param {{where: string, isBilled: boolean}} effect
  * @returns {Action}
  */
-export function resetLimit(limit, attributes, key, where) {
+export function resetLimit(limit, attributes, key, {where, isBilled}) {
+    const warning = element("p", "wide bad", `${limit} has keep_previous, so the cleared usage will be missing from ` +
+        "the bill. To let the customer in and still bill them, use Override (headroom override set).");
     return {
         verb: "Reset",
         question: `Reset ${limit} for ${pairs(key)}, in ${where}? Its usage and penalties are cleared for good.`,
-        fields: [],
+        fields: isBilled ? [warning] : [],
         async run() {
             const {reset} = await call("reset", {attributes, limits: [limit]});
             return reset ? `Reset ${limit} for ${pairs(key)}, in ${where}.` : `${limit} had nothing to reset.`;

@@ -67,6 +67,7 @@
  * @property {string} unit a quota's period
  * @property {number} capacity what answers show as `limit`, unless a tier, an override or a penalty changes it
  * @property {boolean} penalty
+ * @property {boolean} keep_previous
  * @property {string} shard_by empty: none
  * @property {string[]} key
  */

@@ -89,10 +89,12 @@ function usageRow(view, {explained: {name, run_time_override: override}, key, us
     const limit = view.activity.limits.find((one) => one.name === name);
     const isStrict = limit?.cap === "strict";
     const where = limit?.cap === "loose" ? "all regions" : `the region ${view.activity.region}`;
+    // The activity lists only some of very many limits.
+    const isBilled = limit?.keep_previous ?? "previous" in usage;
     const actions = element("span", "actions",
         ...isStrict ? [] : offer(view, "Override…", () => setOverride(name, attributes, key, override)),
         ...isStrict && view.activity.regions.length > 1
-            ? [] : offer(view, "Reset…", () => resetLimit(name, attributes, key, where)));
+            ? [] : offer(view, "Reset…", () => resetLimit(name, attributes, key, {where, isBilled})));
     if (usage instanceof Error) {
         return [name, element("span", "bad", usage.message), "", actions];
     }
