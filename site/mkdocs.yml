@@ -50,6 +50,7 @@ nav:
           - operate/runbook/regions.md
           - operate/runbook/memory.md
           - operate/runbook/secrets.md
+          - operate/runbook/drift.md
           - operate/runbook/backup.md
           - operate/runbook/disasters.md
       - operate/upgrading.md

@@ -147,6 +147,25 @@ groups:
         annotations:
           summary: "Nodes have different files; they disagree about: {{ $labels.about }}."
           runbook: docs/operate/runbook/regions.md#nodes-disagree
+      # The kinds that are left out have alerts of their own, or are part of a planned stop.
+      - alert: HeadroomProblem
+        expr: |
+          max by (job, region, kind) (
+            (
+              headroom_problems{
+                kind!~"stopping|no_majority|store_failing|member_down|region_unreachable|link_down",
+                kind!~"limits_refused|files_refused|memory_short|copies_missing|certificate_expiring|clock_wrong"
+              }
+              unless on (job, instance, kind) (
+                headroom_problems{kind="nodes_disagree"} and on (job, instance) headroom_disagreeing_nodes > 0
+              )
+            ) * on (job, instance) group_left (region) headroom_node_info
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Nodes of {{ $labels.region }} report {{ $labels.kind }}. Run headroom status there."
+          runbook: docs/operate/troubleshooting.md#a-node-reports-a-problem
       - alert: HeadroomNodeDead
         expr: max by (job) (headroom_members{state="dead"}) > 0
         for: 5m

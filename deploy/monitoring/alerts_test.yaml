@@ -344,6 +344,35 @@ tests:
               runbook: docs/operate/runbook/regions.md#nodes-disagree
       - {alertname: HeadroomNodesDisagree, eval_time: 28m, exp_alerts: []}
 
+  - name: a problem alerts once for its region, unless it has an alert of its own
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x35'}
+      - {series: 'headroom_node_info{job="h", instance="b", region="eu"}', values: '1x35'}
+      - {series: 'headroom_node_info{job="h", instance="c", region="us"}', values: '1x35'}
+      - {series: 'headroom_problems{job="h", instance="a", kind="files_differ"}', values: '0x5 2x19 0x10'}
+      - {series: 'headroom_problems{job="h", instance="b", kind="files_differ"}', values: '0x5 1x19 0x10'}
+      - {series: 'headroom_problems{job="h", instance="a", kind="member_down"}', values: '1x35'}
+      - {series: 'headroom_problems{job="h", instance="a", kind="clock_wrong"}', values: '1x35'}
+      - {series: 'headroom_problems{job="h", instance="a", kind="nodes_disagree"}', values: '1x35'}
+      - {series: 'headroom_disagreeing_nodes{job="h", instance="a", about="strict"}', values: '1x35'}
+      - {series: 'headroom_problems{job="h", instance="c", kind="nodes_disagree"}', values: '0x5 1x19 0x10'}
+      - {series: 'headroom_disagreeing_nodes{job="h", instance="c", about="strict"}', values: '0x35'}
+    alert_rule_test:
+      - {alertname: HeadroomProblem, eval_time: 19m, exp_alerts: []}
+      - alertname: HeadroomProblem
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, region: eu, kind: files_differ}
+            exp_annotations:
+              summary: "Nodes of eu report files_differ. Run headroom status there."
+              runbook: docs/operate/troubleshooting.md#a-node-reports-a-problem
+          - exp_labels: {severity: warning, job: h, region: us, kind: nodes_disagree}
+            exp_annotations:
+              summary: "Nodes of us report nodes_disagree. Run headroom status there."
+              runbook: docs/operate/troubleshooting.md#a-node-reports-a-problem
+      - {alertname: HeadroomProblem, eval_time: 28m, exp_alerts: []}
+
   - name: a node stays dead
     interval: 1m
     input_series:

@@ -66,7 +66,8 @@ enum hr_peer_receiver {
     X(HR_PEER_MESSAGE_RELAY,            31, 4, PEER,   REGION,        NODE)   /* region/ownership/hub.h */            \
     X(HR_PEER_MESSAGE_UNUSED,           32, 6, PEER,   REGION,        NODE)   /* node/admin/status/unused.h */        \
     X(HR_PEER_MESSAGE_DETOUR,           33, 6, GOSSIP, OTHER_REGIONS, NODE)   /* gossip/message/detour.h */           \
-    X(HR_PEER_MESSAGE_REMOTE_CLOCK,     34, 6, GOSSIP, OTHER_REGIONS, NODE)   /* region/ownership/remote_clocks.h */
+    X(HR_PEER_MESSAGE_REMOTE_CLOCK,     34, 6, GOSSIP, OTHER_REGIONS, NODE)   /* region/ownership/remote_clocks.h */  \
+    X(HR_PEER_MESSAGE_DRIFT,            35, 6, GOSSIP, CLUSTER,       NODE)   /* node/admin/drift/drift.h */
 /* clang-format on */
 
 enum hr_peer_message_kind {

@@ -183,6 +183,7 @@ void hr_list_add(struct hr_list *list, const struct hr_list_entry *entry)
     list->tags[at] = tag_of(hash);
     list->offsets[at] = (uint32_t)list->record_bytes;
     write_record(list->records + list->record_bytes, entry);
+    list->digest += hr_plain_hash(list->records + list->record_bytes, record_bytes(entry), 0);
     list->record_bytes += record_bytes(entry);
     list->entry_count++;
     if (is_network) {

@@ -46,6 +46,7 @@ struct hr_list {
     uint32_t *offsets; /* for each slot: the offset of its record */
     uint8_t *records;
     size_t record_bytes;
+    uint64_t digest;         /* of the distinct entries, in any order; not keyed */
     uint8_t prefix_count[2]; /* IPv4, IPv6 */
     uint8_t prefixes[2][129];
 };

@@ -65,6 +65,7 @@ struct hr_control {
     struct hr_refused *refused;
     struct hr_dashboard *dashboard;
     struct hr_unused_watch *unused;
+    struct hr_drift_watch *drift;
     struct hr_audit *audit; /* NULL, as is the next: there is no decision log */
     struct hr_writer *audit_writer;
     struct hr_live_watch live;

@@ -237,7 +237,7 @@ void hr_core_set_gauge(struct hr_core *first, uint32_t gauge, int64_t value, str
 /* Counts the whole region's reports in a breaker's window. */
 struct hr_report_counts hr_core_breaker_counts(const struct hr_core *first, uint32_t breaker, hr_ns now);
 
-/* Messages between the drivers of two nodes: HR_PEER_MESSAGE_ACTIVITY, _SEARCH and _UNUSED. The first core
+/* Messages between the drivers of two nodes: HR_PEER_MESSAGE_ACTIVITY, _SEARCH, _UNUSED and _DRIFT. The first core
  * carries them without reading them. `from` and `to` are member ids. The handler runs inside hr_core_receive and may
  * send. Any message may be lost. */
 typedef void hr_core_handler(void *user, uint64_t from, struct hr_span body, struct hr_now now);

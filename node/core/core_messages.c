@@ -176,6 +176,7 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
         break;
     case HR_PEER_MESSAGE_ACTIVITY:
     case HR_PEER_MESSAGE_UNUSED:
+    case HR_PEER_MESSAGE_DRIFT:
     case HR_PEER_MESSAGE_SEARCH:
         pass_to_driver(core, message, now);
         break;

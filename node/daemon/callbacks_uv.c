@@ -7,6 +7,7 @@
 
 #include "node/admin/admin.h"
 #include "node/admin/dashboard/dashboard.h"
+#include "node/admin/drift/drift_watch.h"
 #include "node/admin/limits/limits.h"
 #include "node/admin/lists/lists.h"
 #include "node/admin/status/status.h"
@@ -203,6 +204,7 @@ static void turn_of_first(void *user, struct hr_now now)
     hr_live_store_turn(&daemon->control, now);
     hr_dashboard_turn(daemon->control.dashboard, now);
     hr_unused_watch_turn(daemon->control.unused, now.steady);
+    hr_drift_watch_turn(daemon->control.drift, now.steady);
     if (hr_core_has_map_entry(daemon->control.cores[0]) || hr_cap_aliases_are_due(&daemon->control)) {
         hr_control_pause_all(&daemon->control, 0);
         hr_limits_receive(&daemon->control, now);

@@ -4,6 +4,7 @@
 
 #include "node/admin/admin.h"
 #include "node/admin/dashboard/dashboard.h"
+#include "node/admin/drift/drift_watch.h"
 #include "node/admin/limits/limits.h"
 #include "node/config/watch/watch.h"
 #include "node/core/backup/backup.h"
@@ -214,9 +215,10 @@ static bool make_monitors(struct hr_daemon *daemon, struct hr_problem *problem)
 {
     daemon->control.dashboard = hr_dashboard_new(&daemon->control, &daemon->data.secret);
     daemon->control.unused = hr_unused_watch_new(&daemon->control);
+    daemon->control.drift = hr_drift_watch_new(&daemon->control, &daemon->data.secret);
     hr_problem_what(problem, "not enough memory");
     hr_problem_where(problem, "start");
-    return daemon->control.dashboard != NULL && daemon->control.unused != NULL;
+    return daemon->control.dashboard != NULL && daemon->control.unused != NULL && daemon->control.drift != NULL;
 }
 
 static bool fill_cores(struct hr_daemon *daemon, struct hr_restore *restore, struct hr_problem *problem)
@@ -293,6 +295,7 @@ void hr_daemon_unprepare(struct hr_daemon *daemon)
     hr_worker_pool_free(daemon->control.pool);
     hr_dashboard_free(daemon->control.dashboard);
     hr_unused_watch_free(daemon->control.unused);
+    hr_drift_watch_free(daemon->control.drift);
     hr_catalog_free(daemon->control.catalog);
     hr_refused_free(daemon->control.refused);
     hr_doors_free(&daemon->control.doors);

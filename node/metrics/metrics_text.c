@@ -347,6 +347,8 @@ static void put_health(struct hr_metrics_writer *writer, const struct hr_metrics
     put_tallies(writer, "headroom_disagreeing_nodes",
                 "Running nodes whose strict caps, loose caps or regions differ from this node's.", "about",
                 &health->dissenters);
+    put_tallies(writer, "headroom_problems", "Problems that headroom status names on this node.", "kind",
+                &health->problems);
 }
 
 size_t hr_metrics_write(const struct hr_metrics_source *source, size_t room, char *ret_text)

@@ -133,6 +133,7 @@ struct hr_metrics_health {
     uint64_t overruled_limits;
     struct hr_metrics_tallies certificates; /* the Unix time of their expiry, by listener */
     struct hr_metrics_tallies dissenters;   /* nodes whose global limits or regions differ, by topic */
+    struct hr_metrics_tallies problems;     /* that `status` names, for each kind */
 };
 
 /* All pointers are borrowed for the call. */

@@ -5,6 +5,7 @@
 #include "base/minmax.h"
 #include "node/admin/admin.h"
 #include "node/admin/metrics/metrics.h"
+#include "node/admin/status/problems.h"
 #include "node/admin/status/status.h"
 #include "node/audit/writer_uv.h"
 #include "node/door/envoy/envoy.h"
@@ -28,6 +29,7 @@ struct sample {
     struct hr_metrics_tally methods[HR_METHOD_UNKNOWN], errors[HR_CODE_COUNT], closed[CLOSED_REASONS];
     struct hr_metrics_tally members[HR_MEMBER_LEFT + 1];
     struct hr_metrics_tally dissenters[HR_CAP_TOPICS];
+    struct hr_metrics_tally problems[HR_PROBLEM_KINDS];
     struct hr_metrics_tally certificates[HR_DOOR_COUNT + 1];
     struct hr_metrics_tally region_clocks[HR_SWIM_REGIONS_MAX + 1];
     struct hr_metrics_listener listeners[HR_DOOR_COUNT];
@@ -268,6 +270,20 @@ static bool read_worker(struct sample *sample, const struct hr_control *control,
     return true;
 }
 
+/* After all workers have been read, while the first is paused again. */
+static void read_problems(struct sample *sample, const struct hr_control *control)
+{
+    const struct hr_worker_sums sums = {.store_lag_ns = (hr_ns)sample->source.store.lag_ns,
+                                        .memory = hr_memory_shortage_of(sample->pools, &sample->source.memory)};
+    struct hr_problems problems;
+    hr_find_problems(control, &sums, hr_clock_now(control->clock), &problems);
+    for (enum hr_problem_kind kind = 0; kind < HR_PROBLEM_KINDS; kind++) {
+        sample->problems[kind] =
+            (struct hr_metrics_tally){hr_span_of(hr_problem_kind_name(kind)), problems.of_kind[kind]};
+    }
+    sample->source.health.problems = (struct hr_metrics_tallies){sample->problems, HR_PROBLEM_KINDS};
+}
+
 /* The node's label counts are the survey's, so they are written before it ends. False: no memory. */
 static bool write_labels(struct sample *sample, hr_ns now)
 {
@@ -286,7 +302,11 @@ static bool take_sample(struct sample *sample, const struct hr_control *control,
 {
     hr_ns now = hr_clock_now(control->clock).steady;
     if (control->pool == NULL) {
-        return read_worker(sample, control, 0) && write_labels(sample, now);
+        if (!read_worker(sample, control, 0)) {
+            return false;
+        }
+        read_problems(sample, control);
+        return write_labels(sample, now);
     }
     bool is_whole = true;
     hr_worker_pool_begin_survey(control->pool, self);
@@ -295,6 +315,9 @@ static bool take_sample(struct sample *sample, const struct hr_control *control,
         is_whole = read_worker(sample, control, i);
         hr_worker_pool_resume_one(control->pool, i);
     }
+    hr_worker_pool_pause_one(control->pool, 0);
+    read_problems(sample, control);
+    hr_worker_pool_resume_one(control->pool, 0);
     is_whole = is_whole && write_labels(sample, now);
     hr_worker_pool_end_survey(control->pool);
     return is_whole;

@@ -176,14 +176,17 @@ static void add_workers(const struct hr_control *control, hr_ns now, struct hr_m
     }
 }
 
-static void write_warning(const struct hr_metrics_pool *totals, struct hr_memory_shortage *shortage)
+struct hr_memory_shortage hr_memory_shortage_of(const struct hr_metrics_pool totals[HR_NODE_POOLS],
+                                                const struct hr_metrics_memory *spare)
 {
+    struct hr_memory_shortage shortage = {.copies_missing = spare->copies_missing};
     for (int i = 0, used = 0; i < HR_NODE_POOLS; i++) {
         if (totals[i].percent >= HIGH_PERCENT) {
-            used += snprintf(shortage->warning + used, sizeof(shortage->warning) - (size_t)used, "%s%s %u%% full: %s",
+            used += snprintf(shortage.warning + used, sizeof(shortage.warning) - (size_t)used, "%s%s %u%% full: %s",
                              used > 0 ? "; " : "", pools[i].name, totals[i].percent, pools[i].advice);
         }
     }
+    return shortage;
 }
 
 struct hr_memory_shortage hr_memory_shortage(const struct hr_control *control, hr_ns now)
@@ -191,9 +194,7 @@ struct hr_memory_shortage hr_memory_shortage(const struct hr_control *control, h
     struct hr_metrics_pool totals[HR_NODE_POOLS] = {0};
     struct hr_metrics_memory spare = {0};
     add_workers(control, now, totals, &spare);
-    struct hr_memory_shortage shortage = {.copies_missing = spare.copies_missing};
-    write_warning(totals, &shortage);
-    return shortage;
+    return hr_memory_shortage_of(totals, &spare);
 }
 
 void hr_pack_memory_status(const struct hr_control *control, hr_ns now, struct hr_packer *out)
@@ -207,8 +208,7 @@ void hr_pack_memory_status(const struct hr_control *control, hr_ns now, struct h
         evicted += report.evicted;
         refused += report.refused;
     }
-    struct hr_memory_shortage shortage = {.warning = ""};
-    write_warning(totals, &shortage);
+    const struct hr_memory_shortage shortage = hr_memory_shortage_of(totals, &spare);
     struct hr_map map = hr_map_begin(out);
     hr_map_add_text(&map, "warning", shortage.warning[0] != '\0' ? shortage.warning : NULL);
     hr_map_add_number(&map, "evicted", evicted);

@@ -29,9 +29,13 @@ void hr_pack_caps_status(const struct hr_core *core, const struct hr_limit_set *
                          struct hr_packer *out);
 
 /* --- health.c ---
- * Health: what is wrong with a node or its cluster, and what to do about it, for `problems` in status. Each problem is
- * a state that holds now, and goes away with its cause.
- * Thread: any, while all workers are paused. */
+ * Health: runs the checks of problems.h. */
+
+/* An array of {kind, what, advice, runbook}, the gravest first; empty if the node is healthy. */
+void hr_pack_problems(const struct hr_control *control, struct hr_now now, struct hr_packer *out);
+
+/* --- health_node.c ---
+ * The state of the store, for `status`, metrics and the log. */
 
 /* A disk that hangs reports no error, so a write that has lasted this long counts as failing. */
 #define HR_STORE_STALL_NS (5 * HR_NS_PER_S)
@@ -42,9 +46,6 @@ uint64_t hr_store_stall_ns(const struct hr_control *control);
 
 /* Why the store does not save; NULL: it does, or there is none. */
 const char *hr_store_fault_text(const struct hr_control *control, hr_ns now);
-
-/* An array of {kind, what, advice, runbook}, the gravest first; empty if the node is healthy. */
-void hr_pack_problems(const struct hr_control *control, struct hr_now now, struct hr_packer *out);
 
 /* --- loose_status.c ---
  * Loose caps for operators: their part of `status` and of the metrics.
@@ -99,6 +100,10 @@ struct hr_memory_shortage {
     uint64_t copies_missing;
 };
 struct hr_memory_shortage hr_memory_shortage(const struct hr_control *control, hr_ns now);
+
+/* The same from the sums of hr_add_pools and hr_add_spare_memory. It needs no pause. */
+struct hr_memory_shortage hr_memory_shortage_of(const struct hr_metrics_pool totals[HR_NODE_POOLS],
+                                                const struct hr_metrics_memory *spare);
 
 /* --- readiness.c ---
  * Readiness: the answer to /readyz. */

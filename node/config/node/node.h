@@ -73,6 +73,7 @@ struct hr_mapping {
     uint8_t first; /* the place of the attribute's first source */
 };
 
+/* The nodes of a region compare these: add a new member to hr_digest_api (node/admin/drift/digests.h). */
 struct hr_api_config {
     uint32_t mapping_count;
     struct hr_mapping mappings[HR_ATTRIBUTES_MAX];

@@ -7,6 +7,7 @@
 #include <strings.h>
 #include <sys/random.h>
 
+#include "base/hash.h"
 #include "node/text/file_bytes.h"
 
 #define FILE_BYTES_MAX (1U << 20)
@@ -39,6 +40,16 @@ const struct hr_token *hr_tokens_find(const struct hr_tokens *tokens, const stru
         found |= (i + 1) & ~differs;
     }
     return found == 0 ? NULL : &tokens->all[found - 1];
+}
+
+uint64_t hr_tokens_digest(const struct hr_tokens *tokens)
+{
+    uint64_t sum = 1; /* an empty file is not the same as none */
+    for (const struct hr_token *token = tokens->all; token < tokens->all + tokens->count; token++) {
+        const uint64_t owner = hr_plain_hash(token->name, strlen(token->name), token->role);
+        sum += hr_plain_hash(token->digest.bytes, sizeof(token->digest.bytes), owner);
+    }
+    return sum;
 }
 
 /* --- one line --- */

@@ -42,6 +42,10 @@ struct hr_token_digest hr_token_digest(struct hr_span token);
 /* NULL: there is none. Compares with every digest, each in constant time. */
 const struct hr_token *hr_tokens_find(const struct hr_tokens *tokens, const struct hr_token_digest *digest);
 
+/* Of all tokens with their roles and names, in any order. It is not keyed, so a weak token could be guessed from
+ * it: never show or send it. */
+uint64_t hr_tokens_digest(const struct hr_tokens *tokens);
+
 /* "check", "read" or "admin". */
 const char *hr_role_name(enum hr_role role);
 

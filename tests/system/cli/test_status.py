@@ -241,9 +241,9 @@ class Node(Case):
 class Manual(cli.Case):
     def test_every_kind_of_problem_names_a_section_of_the_runbook(self):
         """The compiler accepts a problem only with a kind, and a kind only with a section."""
-        source = pathlib.Path(cli.SOURCE, "node/admin/status/health.c").read_text()
+        source = pathlib.Path(cli.SOURCE, "node/admin/status/problems.h").read_text()
         kinds = {kind: f"docs/operate/runbook/{section}"
-                 for kind, section in re.findall(r'(?m)^KIND\((\w+), "(.*)"\);', source)}
+                 for kind, section in re.findall(r'X\(HR_PROBLEM_\w+, "(\w+)", "(.*)"\)', source)}
         self.assertEqual(kinds, manual_runbooks())
         anchors = runpy.run_path(os.path.join(cli.SOURCE, "tests/lint/check_links.py"))["anchors"]
         for runbook in kinds.values():

@@ -80,6 +80,7 @@ static void released_kinds_keep_number_level_and_channel(void **state)
         {HR_PEER_MESSAGE_UNUSED, 32, 6, 1},
         {HR_PEER_MESSAGE_DETOUR, 33, 6, 0},
         {HR_PEER_MESSAGE_REMOTE_CLOCK, 34, 6, 0},
+        {HR_PEER_MESSAGE_DRIFT, 35, 6, 0},
     };
     for (size_t i = 0; i < sizeof(released) / sizeof(released[0]); i++) {
         assert_int_equal(released[i].kind, released[i].number);
