@@ -118,10 +118,10 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
 /* How far the clock of any node is from the true time now. */
 struct hr_ledger_clocks {
     hr_ns steady_error, wall_error; /* without steps */
-    hr_ns step_min, step_max;
-    hr_ns lag_ns; /* a region's time may also be behind by this transit, for now */
+    hr_ns step_min, step_max;       /* the steps that a region's time may have followed */
+    hr_ns lag_ns;                   /* a region's time may also be behind by this transit, for now */
     uint32_t drift_ppm;
-    bool has_stepped_majority; /* in some region, so that it cannot know the time */
+    bool has_steps; /* of any wall clock, followed or not */
 };
 
 /* To be called when a clock changes its speed or is stepped, and every second. */

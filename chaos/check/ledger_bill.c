@@ -3,7 +3,10 @@
  *   exact     equals what clients were told
  *   brief     is within its bound (ledger_incidents.c), and needs a fault or a stop of a whole region
  *   pending   needs a node that is away
- *   loss      needs a cause of loss, or `durability: memory` */
+ *   loss      needs a cause of loss, or `durability: memory`
+ *
+ * The regions of a loose cap must also agree with each other, within those bounds. That judges what the clients cannot
+ * tell: the order of a reset, and the period of a call while the regions' clocks differ. */
 #include <inttypes.h>
 
 #include "base/minmax.h"
@@ -133,18 +136,34 @@ static const char *objection_to(const struct hr_ledger *ledger, const struct fig
     return NULL;
 }
 
-/* False if the clients were promised no figure, or cannot tell which period the answer is for. */
-static bool is_comparable(const struct hr_ledger *ledger, const struct figure *figure)
+/* False if the clients cannot tell which period the answer is for. */
+static bool has_known_period(const struct hr_ledger *ledger, const struct figure *figure)
 {
     const struct hr_bounds_query *query = figure->query;
     const struct hr_ledger_limit *limit = &ledger->limits[figure->touch->limit];
     const struct periods now =
         periods_of(ledger, &(struct hr_account){.limit = figure->touch->limit}, query->sent, query->at);
-    return !figure->bill->is_void && !limit->was_stepped_by_all && now.oldest == HR_BILL_CURRENT &&
+    return !limit->was_stepped_by_all && now.oldest == HR_BILL_CURRENT &&
            ledger->config.epoch + query->at + hr_ledger_wall_error(ledger) < limit->period_until;
 }
 
 #define FIGURE_FORMAT "%.*s, counter %u: region %s says that %s is %" PRIu64 " and %s, "
+
+/* Returns the figure of another region that this one contradicts, or NULL. */
+static const struct hr_bill_figure *compare_regions(const struct hr_ledger *ledger, const struct figure *figure,
+                                                    struct hr_bill_bound bound)
+{
+    if (!ledger->limits[figure->touch->limit].is_loose || figure->account->bill == NULL) {
+        return NULL;
+    }
+    const struct hr_bill_figure own = {hr_minus(figure->units, bound.above), figure->units + bound.below,
+                                       figure->query->region, true};
+    struct hr_bill_figure *first = &figure->account->bill->first[figure->period];
+    if (!first->is_given || first->region == own.region) {
+        *first = own;
+    }
+    return own.most < first->least || own.least > first->most ? first : NULL;
+}
 
 static void judge_figure(struct hr_ledger *ledger, const struct figure *figure)
 {
@@ -156,7 +175,7 @@ static void judge_figure(struct hr_ledger *ledger, const struct figure *figure)
     const char *objection = objection_to(ledger, figure);
     const uint64_t least = figure->bill->least[figure->period], most = figure->bill->most[figure->period];
     const uint64_t below = hr_minus(least, figure->units), above = hr_minus(figure->units, most);
-    const bool can_compare = is_comparable(ledger, figure);
+    const bool has_period = has_known_period(ledger, figure), can_compare = has_period && !figure->bill->is_void;
     tally->figures++;
     tally->units += can_compare ? figure->units + below - above : 0;
     tally->units_wrong += can_compare ? below + above : 0;
@@ -165,7 +184,7 @@ static void judge_figure(struct hr_ledger *ledger, const struct figure *figure)
                         figure->touch->counter, region, field, figure->units, accuracy, objection);
         return;
     }
-    if (!can_compare || figure->accuracy > HR_ACCURACY_BRIEF) {
+    if (!has_period || figure->bill->is_lost || figure->accuracy > HR_ACCURACY_BRIEF) {
         hr_checker_skip(checker, HR_CHECK_USAGE);
         return;
     }
@@ -173,11 +192,21 @@ static void judge_figure(struct hr_ledger *ledger, const struct figure *figure)
         figure->accuracy == HR_ACCURACY_BRIEF
             ? hr_bill_bound(ledger, figure->domain, figure->account, figure->audit->incidents)
             : (struct hr_bill_bound){0};
-    hr_checker_note(checker, HR_CHECK_USAGE, below <= bound.below && above <= bound.above, figure->query->at,
-                    FIGURE_FORMAT "but clients were told %" PRIu64 " to %" PRIu64 ", and it may be %" PRIu64
-                                  " less or %" PRIu64 " more",
-                    (int)name.bytes, name.at, figure->touch->counter, region, field, figure->units, accuracy, least,
-                    most, bound.below, bound.above);
+    const struct hr_bill_figure *other = compare_regions(ledger, figure, bound);
+    if (other != NULL) {
+        hr_checker_note(checker, HR_CHECK_USAGE, false, figure->query->at,
+                        FIGURE_FORMAT "but by region %s it is %" PRIu64 " to %" PRIu64, (int)name.bytes, name.at,
+                        figure->touch->counter, region, field, figure->units, accuracy,
+                        hr_sim_region_name(other->region), other->least, other->most);
+    } else if (!can_compare) {
+        hr_checker_skip(checker, HR_CHECK_USAGE);
+    } else {
+        hr_checker_note(checker, HR_CHECK_USAGE, below <= bound.below && above <= bound.above, figure->query->at,
+                        FIGURE_FORMAT "but clients were told %" PRIu64 " to %" PRIu64 ", and it may be %" PRIu64
+                                      " less or %" PRIu64 " more",
+                        (int)name.bytes, name.at, figure->touch->counter, region, field, figure->units, accuracy, least,
+                        most, bound.below, bound.above);
+    }
 }
 
 void hr_ledger_judge_usage(struct hr_ledger *ledger, const struct hr_bounds_query *query,

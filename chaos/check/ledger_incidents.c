@@ -165,8 +165,8 @@ static bool is_explained(const struct hr_ledger *ledger, const struct hr_ledger_
 {
     const struct hr_ledger_clocks *clocks = &ledger->clocks;
     const hr_ns error = hr_ledger_wall_error(ledger) + HR_LEDGER_REGION_TIME_NS;
-    const hr_ns early = ledger->config.epoch - error + (clocks->has_stepped_majority ? clocks->step_min : 0);
-    const hr_ns late = ledger->config.epoch + error + (clocks->has_stepped_majority ? clocks->step_max : 0);
+    const hr_ns early = ledger->config.epoch - error + clocks->step_min;
+    const hr_ns late = ledger->config.epoch + error + clocks->step_max;
     int64_t total_s = 0;
     bool is_within = false;
     for (uint32_t i = 0; i < domain->span_count; i++) {

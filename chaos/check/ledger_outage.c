@@ -33,10 +33,9 @@ struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const str
     from += ledger->config.epoch;
     to += ledger->config.epoch;
     if (rule->algorithm == HR_QUOTA || (limit->is_strict && rule->algorithm == HR_FIXED_WINDOW)) {
-        hr_ns error =
-            clocks->wall_error + drifted + (clocks->step_min != clocks->step_max ? HR_LEDGER_REGION_TIME_NS : 0);
-        from += (clocks->has_stepped_majority ? clocks->step_min : 0) - error - clocks->lag_ns;
-        to += (clocks->has_stepped_majority ? clocks->step_max : 0) + error;
+        hr_ns error = clocks->wall_error + drifted + (clocks->has_steps ? HR_LEDGER_REGION_TIME_NS : 0);
+        from += clocks->step_min - error - clocks->lag_ns;
+        to += clocks->step_max + error;
     } else if (hr_rule_is_window(rule)) {
         from -= clocks->steady_error + drifted;
         to += clocks->steady_error + drifted;
@@ -66,8 +65,8 @@ void hr_ledger_set_clocks(struct hr_ledger *ledger, const struct hr_ledger_clock
     worst->wall_error = hr_max(worst->wall_error, clocks->wall_error);
     worst->step_min = hr_min(worst->step_min, clocks->step_min);
     worst->step_max = hr_max(worst->step_max, clocks->step_max);
-    worst->has_stepped_majority |= clocks->has_stepped_majority;
-    for (uint32_t i = 0; i < ledger->config.space->limits->limit_count && worst->has_stepped_majority; i++) {
+    worst->has_steps |= clocks->has_steps;
+    for (uint32_t i = 0; i < ledger->config.space->limits->limit_count; i++) {
         struct hr_ledger_limit *limit = &ledger->limits[i];
         limit->was_stepped_by_all |=
             limit->rule.algorithm == HR_QUOTA && is_in_other_period(ledger, &limit->rule, worst, at);
@@ -84,8 +83,7 @@ bool hr_outage_may_shift(const struct hr_ledger *ledger, const struct hr_outage 
     const struct hr_rule *rule = &limit->rule;
     const struct hr_ledger_clocks *clocks = &ledger->clocks;
     bool have_other_clocks = clocks->steady_error > 0 || hr_ledger_wall_error(ledger) > 0;
-    if (outage->was_restored && rule->algorithm != HR_QUOTA &&
-        (have_other_clocks || clocks->step_min != clocks->step_max)) {
+    if (outage->was_restored && rule->algorithm != HR_QUOTA && (have_other_clocks || clocks->has_steps)) {
         return true;
     }
     if (!hr_rule_is_window(rule) || !outage->has_moved || (!have_other_clocks && outage->trouble != HR_LEDGER_DELAYS)) {

@@ -37,6 +37,13 @@ struct hr_bill_sent {
     uint64_t units;
 };
 
+/* The usage that a figure allows for, by its class. */
+struct hr_bill_figure {
+    uint64_t least, most;
+    uint32_t region; /* that gave it */
+    bool is_given;
+};
+
 /* What `usage` must say. `least` and `most` differ only by calls without an answer, and by calls whose period or order
  * the clients cannot tell. */
 struct hr_bill {
@@ -46,6 +53,7 @@ struct hr_bill {
     bool is_lost;              /* its limit was deleted, or all its stores are gone */
     struct hr_bill_sent *sent; /* all calls, whatever their answers */
     uint32_t sent_count;
+    struct hr_bill_figure first[HR_BILL_PERIODS]; /* of a loose cap: the one that other regions must agree with */
 };
 
 /* The last known window of a counter whose windows start at first use. Earliest times are on the clock of `least`, and
@@ -143,7 +151,7 @@ struct hr_ledger_limit {
     bool is_loose, is_strict;           /* and shared between regions */
     hr_ns period_from[HR_BILL_PERIODS]; /* of a quota's bill, in Unix time */
     hr_ns period_until;                 /* the end of its current period */
-    bool was_stepped_by_all;            /* most clocks of a region were stepped into another period */
+    bool was_stepped_by_all;            /* a region's time may have followed a step into another period */
 };
 
 struct hr_ledger {

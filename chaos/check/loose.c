@@ -20,8 +20,7 @@
 
 /* Usage is IN_TRANSIT until an urgent report must have arrived, and UNREPORTED until a periodic one must have. */
 enum age { IN_TRANSIT, UNREPORTED, AGE_COUNT };
-static const hr_ns age_ns[AGE_COUNT] = {TICK_NS + DELAY_NS + ANSWER_NS,
-                                        5 * HR_NS_PER_S + TICK_NS + DELAY_NS + ANSWER_NS};
+static const hr_ns waits_ns[AGE_COUNT] = {TICK_NS, 5 * HR_NS_PER_S + TICK_NS};
 
 struct usage {
     struct usage *next;
@@ -42,6 +41,7 @@ struct outage {
     uint64_t unheard;                      /* of `certain`: other regions may neither know nor presume it */
     uint64_t late;                         /* of `possible`: other regions may book it at any time */
     uint64_t observed[HR_SIM_REGIONS_MAX]; /* of `certain`: spent in a noticed cut under on_partition: observed */
+    uint64_t on_sides[HR_SIM_REGIONS_MAX]; /* of `possible`: spent since the regions agreed on the present sides */
     uint64_t basis;                        /* the counter's `total` when that cut was noticed */
     bool has_credit;
 };
@@ -195,6 +195,16 @@ static void charge_possible(struct hr_loose_checker *loose, struct counter *coun
 
 /* --- recent usage --- */
 
+static hr_ns delay_ns(const struct hr_loose_checker *loose)
+{
+    return loose->condition.is_relayed ? 2 * DELAY_NS : DELAY_NS;
+}
+
+static hr_ns age_ns(const struct hr_loose_checker *loose, enum age age)
+{
+    return waits_ns[age] + delay_ns(loose) + ANSWER_NS;
+}
+
 static void add_to_outage(const struct hr_loose_checker *loose, struct counter *counter, const struct usage *usage)
 {
     bool is_presumed = loose->condition.links == HR_LOOSE_CUT && counter->limit->on_partition == HR_PARTITION_SHARE;
@@ -203,6 +213,7 @@ static void add_to_outage(const struct hr_loose_checker *loose, struct counter *
     counter->outage.certain += usage->certain;
     counter->outage.possible += usage->possible;
     counter->outage.observed[usage->region] += is_observed ? usage->certain : 0;
+    counter->outage.on_sides[usage->region] += loose->condition.has_sides ? usage->possible : 0;
     counter->outage.unheard += is_presumed || is_observed ? 0 : usage->certain;
     counter->outage.late += is_presumed ? 0 : usage->possible;
 }
@@ -238,7 +249,7 @@ static void add_usage(struct hr_loose_checker *loose, const struct usage *usage)
 
 static void expire(struct hr_loose_checker *loose, enum age age)
 {
-    while (loose->oldest[age] != NULL && loose->oldest[age]->at + age_ns[age] < loose->at) {
+    while (loose->oldest[age] != NULL && loose->oldest[age]->at + age_ns(loose, age) < loose->at) {
         struct usage *usage = loose->oldest[age];
         struct counter *counter = &loose->counters[usage->counter];
         advance_possible(loose, counter);
@@ -311,6 +322,7 @@ static void change_condition(struct hr_loose_checker *loose, uint32_t index, con
     if (loose->condition.links == HR_LOOSE_CUT) {
         counter->outage.unheard = counter->outage.certain;
         memset(counter->outage.observed, 0, sizeof(counter->outage.observed));
+        memset(counter->outage.on_sides, 0, sizeof(counter->outage.on_sides));
     }
     counter->outage.basis = counter->total + counter->pending + counter->recent[UNREPORTED].held;
     if (next->failovers > 0 || next->may_lose_all) {
@@ -407,7 +419,7 @@ static uint64_t overshoot_max(const struct hr_loose_checker *loose, const struct
 {
     bool is_cut = loose->condition.links == HR_LOOSE_CUT;
     uint64_t threshold = counter->limit->rule.capacity / 8 / loose->regions;
-    uint64_t sum = counter->outage.unheard + refill(counter, TICK_NS + 2 * DELAY_NS);
+    uint64_t sum = counter->outage.unheard + refill(counter, TICK_NS + 2 * delay_ns(loose));
     for (uint32_t other = 0; other < loose->regions; other++) {
         uint64_t in_transit = counter->recent[IN_TRANSIT].certain[other];
         uint64_t unreported = counter->recent[UNREPORTED].certain[other] - in_transit;
@@ -459,6 +471,29 @@ static void check_bounded(struct hr_loose_checker *loose, const struct hr_bounds
         hr_model_remaining(&counter->certain, &rule, now), limit->rule.capacity, rule.capacity - limit->rule.capacity);
 }
 
+/* `possible` counts the usage of an outage as if each region were alone. Returns by how much that exceeds what this
+ * region may count of a quota, given its side. */
+static uint64_t excess_over_side(const struct hr_loose_checker *loose, const struct counter *counter, uint32_t region)
+{
+    uint64_t own = 0, others = 0, weight = 0;
+    if (!is_quota(counter) || !loose->condition.has_sides || !may_presume(counter)) {
+        return 0;
+    }
+    for (uint32_t each = 0; each < loose->regions; each++) {
+        if ((loose->condition.sides[region] >> each & 1) != 0) {
+            own += counter->outage.on_sides[each];
+            weight += loose->condition.weights[each];
+        } else {
+            others += counter->outage.on_sides[each];
+        }
+    }
+    if (weight == 0) {
+        return 0;
+    }
+    const uint64_t counted = (own * total_weight(loose) + weight - 1) / weight + others;
+    return (own + others) * loose->factor - counted;
+}
+
 /* The region had no room for `units`. */
 static void check_serves(struct hr_loose_checker *loose, const struct hr_bounds_query *query, struct counter *counter,
                          uint64_t units)
@@ -474,9 +509,10 @@ static void check_serves(struct hr_loose_checker *loose, const struct hr_bounds_
                           presumption(loose, counter) +
                       refill(counter, ANSWER_NS);
     advance_possible(loose, counter);
-    uint64_t left = hr_model_remaining(&counter->possible, &counter->possible_rule, slow_clock(query->at));
-    bool had_room =
-        hr_model_has_room(&counter->possible, &counter->possible_rule, units + unsure, slow_clock(query->at));
+    struct hr_rule rule = counter->possible_rule;
+    rule.capacity += excess_over_side(loose, counter, query->region);
+    uint64_t left = hr_model_remaining(&counter->possible, &rule, slow_clock(query->at));
+    bool had_room = hr_model_has_room(&counter->possible, &rule, units + unsure, slow_clock(query->at));
     hr_checker_note(loose->checker, HR_CHECK_LOOSE_SERVES, !had_room, query->at,
                     "%.*s, counter %td: region %u had no room for %" PRIu64 ", but at least %" PRIu64 " of %" PRIu64
                     " were left",
@@ -600,7 +636,7 @@ static void note_credit(struct hr_loose_checker *loose, enum hr_loose_event even
 {
     struct counter *counter = &loose->counters[touch->counter];
     struct usage usage = {.counter = touch->counter, .is_credit = true};
-    counter->credited_until = query->at + age_ns[UNREPORTED];
+    counter->credited_until = query->at + age_ns(loose, UNREPORTED);
     if (event == HR_LOOSE_SENT) {
         (void)hr_model_adjust(&counter->certain, &counter->certain_rule, query->adjusts, touch->cost,
                               fast_clock(query->at));
@@ -647,7 +683,7 @@ enum hr_err hr_loose_checker_note(struct hr_loose_checker *loose, enum hr_loose_
         case HR_LOOSE_LOST:
             counter->pending -= cost;
             cost *= is_slow(query) ? 2 : 1; /* as for a call with an answer */
-            add_usage(loose, &(struct usage){.counter = index, .possible = cost});
+            add_usage(loose, &(struct usage){.counter = index, .region = query->region, .possible = cost});
             break;
         case HR_LOOSE_PEEKED:
             note_peek(loose, query, counter, decision);

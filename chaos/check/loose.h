@@ -14,6 +14,10 @@
  * denial by presumed usage must be marked. After the outage, quotas and windows must again count everything that their
  * durability keeps.
  *
+ * A cut that a third region can bridge is no outage once the relay works: reports only take twice the delay. Until then
+ * they may be missing, but nothing may be presumed. In any other cut, a quota counts a side's usage by that side's
+ * share, and the usage of other sides at most once.
+ *
  * A run may promise that urgent reports arrive in time although its links are congested. Then no region may admit a
  * request of a quota that was spent longer ago than that, so the overshoot is at most what they admit meanwhile.
  *
@@ -30,18 +34,21 @@
 enum hr_loose_links {
     HR_LOOSE_UNRELIABLE, /* start-up, or any fault that can hold up a report, and the recovery from it */
     HR_LOOSE_CUT,        /* regions are healthy, and have noticed that they are cut off from each other */
-    HR_LOOSE_CONNECTED,
+    HR_LOOSE_CONNECTED,  /* directly, or through a relay */
 };
 
 /* The state of the cluster. An outage lasts as long as links are not HR_LOOSE_CONNECTED. */
 struct hr_loose_condition {
     enum hr_loose_links links;
-    uint32_t failovers; /* crashes and takeovers in this outage */
-    bool may_lose_all;  /* an owner and its standby may both have failed in this outage */
-    bool is_in_contact; /* single nodes or one whole region have stopped cleanly, and nothing else: none is silent */
-    hr_ns clock_min;    /* the earliest time that a clock of any node shows now */
-    hr_ns clock_max;    /* the latest that one has ever shown */
-    hr_ns urgent_ns;    /* all regions deny a spent quota after this time, in an outage too; 0: not promised */
+    uint32_t failovers;                /* crashes and takeovers in this outage */
+    bool may_lose_all;                 /* an owner and its standby may both have failed in this outage */
+    bool is_in_contact;                /* no region is silent to another */
+    bool is_relayed;                   /* reports may pass through a third region */
+    bool has_sides;                    /* the regions of a cut have agreed on `sides` */
+    uint8_t sides[HR_SIM_REGIONS_MAX]; /* of each region, a bit for each that has the same contacts */
+    hr_ns clock_min;                   /* the earliest time that any node may go by now */
+    hr_ns clock_max;                   /* the latest that one may ever have gone by */
+    hr_ns urgent_ns; /* all regions deny a spent quota after this time, in an outage too; 0: not promised */
     uint32_t weights[HR_SIM_REGIONS_MAX];
 };
 

@@ -9,6 +9,7 @@
 #include "chaos/report/page.h"
 #include "chaos/report/sim_text.h"
 #include "chaos/sim/limits_builtin.h"
+#include "chaos/sim/region_faults.h"
 #include "chaos/sim/shrink.h"
 #include "chaos/world/random.h"
 #include "node/net/clock.h"
@@ -59,6 +60,7 @@ struct wishes {
     uint64_t flush_ns;
     hr_ns start_ns;
     uint64_t strikes;
+    bool has_region_faults; /* --faults names them */
     const char *schedule_path;
     int builtin; /* an index into builtins */
     enum workload workload;
@@ -143,16 +145,21 @@ static bool parse_faults(const char *text, void *to)
     struct wishes *wishes = to;
     wishes->faults = text;
     wishes->strikes = 0;
+    wishes->has_region_faults = false;
     if (strcmp(text, "none") == 0) {
         return true;
     }
     while (*text != '\0') {
         size_t bytes = strcspn(text, ",");
+        const struct hr_span name = {text, bytes};
         enum hr_sim_fault_kind strike;
-        if (!hr_strike_find((struct hr_span){text, bytes}, &strike)) {
+        if (hr_span_equal(name, HR_SPAN(HR_REGION_FAULTS_NAME))) {
+            wishes->has_region_faults = true;
+        } else if (hr_strike_find(name, &strike)) {
+            wishes->strikes |= HR_STRIKE_BIT(strike);
+        } else {
             return false;
         }
-        wishes->strikes |= HR_STRIKE_BIT(strike);
         text += bytes + (text[bytes] == ',');
     }
     return true;
@@ -205,6 +212,13 @@ static int complete(struct wishes *wishes)
     if (wishes->has_operator && shared->cluster.nodes_each == 1) {
         return hr_cmd_usage("operator actions need --nodes 2 or more");
     }
+    if (wishes->has_region_faults && shared->cluster.nodes_each == 1) {
+        return hr_cmd_usage("--faults " HR_REGION_FAULTS_NAME " needs --nodes 2 or more");
+    }
+    if (wishes->has_region_faults && shared->cluster.regions[0] != '\0' &&
+        strchr(shared->cluster.regions, ',') == NULL) {
+        return hr_cmd_usage("--faults " HR_REGION_FAULTS_NAME " needs --regions 2 or more");
+    }
     return HR_EXIT_DONE;
 }
 
@@ -232,8 +246,11 @@ static int parse(int argc, char **argv, struct wishes *wishes)
         {"layout", "NAME", "cluster.layout: spread (default) or single-owner", .parse = hr_layout_parse,
          .to = &wishes->layout, .must = HR_LAYOUT_MUST},
         {"schedule", "FILE", "inject the faults in FILE instead of random ones", .text = &wishes->schedule_path},
-        {"faults", "LIST", "inject only these kinds of faults, such as cut,crash; or none", .parse = parse_faults,
-         .to = wishes, .must = "be none, or faults from headroom-chaos list with commas between them"},
+        {"faults", "LIST",
+         "inject only these kinds of faults, such as cut,crash; or none\n" HR_REGION_FAULTS_NAME
+         ": cuts of one link between regions, and long clock steps",
+         .parse = parse_faults, .to = wishes,
+         .must = "be none, or faults from headroom-chaos list with commas between them"},
         {"operator", NULL, "add operator actions: those that --faults names, or else all kinds",
          .flag = &wishes->has_operator},
         {"no-shrink", NULL, "do not minimise the fault schedule of a failed run", .flag = &wishes->no_shrink},
@@ -279,8 +296,9 @@ static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
     struct hr_rng rng = hr_random_fork(seed, 8);
     uint64_t regions = 1 + hr_rng_below(&rng, 3), nodes = 1 + hr_rng_below(&rng, 3);
     bool has_traffic = wishes->workload == FITTED || wishes->workload == RECORDED;
-    regions += has_traffic && regions == 1; /* a user's global limits are shared only between regions of two nodes */
-    nodes += (wishes->has_operator || has_traffic) && nodes == 1;
+    bool needs_regions = has_traffic || wishes->has_region_faults;
+    regions += needs_regions && regions == 1; /* global limits are shared only between regions of two nodes */
+    nodes += (wishes->has_operator || needs_regions) && nodes == 1;
     uint64_t rps = 50 + hr_rng_below(&rng, 1000);
     uint64_t key_count = (wishes->workload == CUSTOMERS ? customers : keys)[hr_rng_below(&rng, 4)];
     uint64_t flush_ns = flushes_ms[hr_rng_below(&rng, 4)] * (uint64_t)HR_NS_PER_MS;
@@ -308,6 +326,22 @@ static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
     };
 }
 
+static bool has_region_faults(const struct wishes *wishes, const struct hr_sim_options *options)
+{
+    if (wishes->schedule_path != NULL || options->shape.regions == 1 || options->shape.nodes == 1) {
+        return false;
+    }
+    return wishes->faults != NULL ? wishes->has_region_faults : hr_region_faults_are_drawn(options->seed);
+}
+
+/* The audit of an operator's run covers only quotas whose period outlasts it. */
+static void draw_start(const struct wishes *wishes, struct hr_sim_options *options)
+{
+    if (options->start_ns == 0 && !options->has_operator && has_region_faults(wishes, options)) {
+        options->start_ns = hr_region_faults_start(options->seed, options->lasts_ns);
+    }
+}
+
 static bool make_schedule(struct run *run, const struct hr_sim_options *options, struct hr_schedule *ret_schedule)
 {
     *ret_schedule = (struct hr_schedule){0};
@@ -322,7 +356,13 @@ static bool make_schedule(struct run *run, const struct hr_sim_options *options,
         wish.strikes &= ~(HR_STRIKE_BIT(HR_STRIKE_STEP_WALL) | HR_STRIKE_BIT(HR_STRIKE_DRIFT));
     }
     hr_problem_what(&run->problem, "no memory for a schedule");
-    return hr_schedule_draw(ret_schedule, &wish) == HR_OK;
+    if (hr_schedule_draw(ret_schedule, &wish) != HR_OK) {
+        return false;
+    }
+    if (run->wishes.has_region_faults) {
+        wish.strikes |= HR_STRIKE_BIT(HR_STRIKE_STEP_WALL);
+    }
+    return !has_region_faults(&run->wishes, options) || hr_region_faults_draw(ret_schedule, &wish) == HR_OK;
 }
 
 static bool make_traffic(struct run *run, const struct hr_sim_options *options)
@@ -433,6 +473,7 @@ static bool run_seed(struct run *run, uint64_t seed, bool is_last)
     struct hr_schedule schedule;
     struct hr_sim_outcome outcome;
     char command[HR_CHAOS_COMMAND_BYTES];
+    draw_start(&run->wishes, &options);
     bool is_good = make_schedule(run, &options, &schedule);
     options.has_operator |= hr_schedule_has_actions(&schedule);
     is_good = is_good && make_traffic(run, &options) && hr_sim_run(&options, &schedule, false, &outcome, &run->problem);

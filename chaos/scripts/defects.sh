@@ -28,6 +28,7 @@ table() {
     memory='1 3 600 70s --keys 1000 --limits chaos/actions/memory.yaml --schedule chaos/actions/memory.txt'
     credits='--keys 30 --workload mixed --limits chaos/defects/credits.yaml --schedule chaos/defects'
     windows='--keys 30 --workload mixed --limits chaos/defects/first-use.yaml --schedule chaos/defects'
+    across='--keys 100 --limits chaos/defects/across.yaml'
     acts='--quotas --keys 30 --schedule chaos/actions'
     cat <<TABLE
 free-tokens     1 2 1 300 200s
@@ -106,6 +107,13 @@ usage-lost      1 2 3 100 45s $loose
 observed-shares 1 3 2 100 250s $observed
 observed-whole  1 3 2 100 250s $observed
 presumed-real   1 3 2 100 250s $observed
+no-relay        1 3 2 100 50s $across --schedule chaos/defects/link.txt
+no-clock-hold   1 3 2 100 50s $across --schedule chaos/defects/step.txt
+sides-alone     1 3 2 100 50s $across --schedule chaos/defects/split.txt
+reset-local     1 2 2 100 40s $across --faults whole-regions
+refund-local    1 2 2 100 40s $across --faults whole-regions
+override-local  1 2 2 100 40s $across --faults whole-regions
+next-period-lost 1 2 2 100 40s $across --faults whole-regions
 dormant-dropped   1 2 2 50 60s $acts/reloads.txt
 dormant-stays     1 2 2 50 60s $acts/reloads.txt
 dormant-swept     1 2 2 50 60s $acts/reloads.txt

@@ -696,6 +696,23 @@ kinds=twice,step-wall,disk-slow,disk-full,stop,disk-hang,narrow,cut-one-way,drif
 "$chaos" sim --workload fitted --seed 59109558741001 --regions 2 --nodes 3 --workers 1 --rps 300 --lasts 60s \
     --limits docs/examples/global/limits.yaml --faults "$kinds,limits-lower,swizzle" --layout spread
 
+# A denial for presumed usage lost its mark on the way from one worker to another.
+echo "limits: [{name: q, key: customer, quota: 300/month, scope: global, cap: loose}]" >"$folder/limits.yaml"
+echo "13s 12s cut eu us" >"$folder/schedule"
+sim --seed 1 --regions 2 --nodes 2 --workers 3 --lasts 35s --keys 10 --route 0 --clocks right \
+    --limits "$folder/limits.yaml" --schedule "$folder/schedule"
+
+# A region starts with its clocks two days ahead, so it has missed a whole period and marks it as lost.
+printf '%s\n' "9331 23136 stop eu" "10478 27691 step-wall eu 171203790" >"$folder/schedule"
+sim --seed 275352591763414 --regions 2 --nodes 2 --lasts 50s --rps 50 --keys 100 --flush 10ms --route 100 \
+    --clocks right --start 2026-05-31T23:59:38Z --limits chaos/defects/across.yaml --schedule "$folder/schedule"
+
+# A dead link, and one region's clocks a day ahead.
+for name in link step; do
+    sim --seed 1 --regions 3 --nodes 2 --lasts 50s --keys 100 --limits chaos/defects/across.yaml \
+        --schedule "chaos/defects/$name.txt"
+done
+
 # Each kind of incident, on its own.
 for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \
     limits-lower; do

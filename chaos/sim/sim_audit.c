@@ -1,5 +1,6 @@
 /* The audit after a run. Once the cluster is at rest, every counter that was asked is read in every region: by a peek,
- * and a quota also by `usage`. The ledger judges both, and the incidents that each node lists. */
+ * and a quota also by `usage`. The ledger judges both, and the incidents that each node lists. Regions that share a
+ * loose cap must also have the same overrides. */
 #include "chaos/sim/sim_state.h"
 #include "limiter/memory/estimates.h"
 #include "rpc/msgpack/pairs.h"
@@ -21,9 +22,11 @@ static const struct hr_limit *limit_of(const struct hr_sim *sim, const struct hr
 
 static bool is_at_rest(const struct hr_sim *sim)
 {
-    bool is_far = sim->loose.checker != NULL;
+    const bool is_far = sim->loose.checker != NULL;
+    /* A region takes no report of a period that its own clocks have not reached. */
+    const hr_ns reported_ns = REPORTED_NS + 2 * sim->ledger.clocks.wall_error;
     return sim->at - sim->struck_at >= (is_far ? FAR_QUIET_NS : QUIET_NS) &&
-           sim->at - sim->options->lasts_ns >= (is_far ? REPORTED_NS : 0) && hr_ledger_is_settled(sim->ledger.book) &&
+           sim->at - sim->options->lasts_ns >= (is_far ? reported_ns : 0) && hr_ledger_is_settled(sim->ledger.book) &&
            (sim->ops == NULL || hr_sim_operator_is_done(sim));
 }
 
@@ -98,6 +101,9 @@ void hr_sim_audit_ledger(struct hr_sim *sim, uint32_t shape)
         hr_sim_put(sim, sim->at + APART_NS, HR_SIM_LEDGER, 0, shape);
     } else {
         audit_incidents(sim);
+        if (sim->loose.checker != NULL) {
+            hr_sim_check_overrides(sim);
+        }
         sim->ends_at = sim->at + ANSWERED_NS;
     }
 }

@@ -469,7 +469,8 @@ static void check_bounds(struct hr_sim *sim, const struct hr_sim_query *ask, con
     uint64_t skipped = verdicts[HR_CHECK_LOOSE_BOUND].skipped, checked = verdicts[HR_CHECK_LOOSE_SERVES].checked;
     hr_sim_loose_note(sim, HR_LOOSE_DECIDED, query);
     finding->is_judged &= verdicts[HR_CHECK_LOOSE_BOUND].skipped == skipped;
-    finding->is_judged |= verdicts[HR_CHECK_LOOSE_SERVES].checked > checked && hr_sim_has_only_stops(sim);
+    finding->is_judged |= verdicts[HR_CHECK_LOOSE_SERVES].checked > checked &&
+                          (hr_sim_has_only_stops(sim) || sim->loose.condition.links == HR_LOOSE_CONNECTED);
     enum hr_err err = hr_bounds_answer(sim->bounds, query, &sim->told);
     if (sim->err == HR_OK) {
         sim->err = err;

@@ -7,8 +7,6 @@
 #include "limiter/memory/estimates.h"
 #include "region/view/succession.h"
 
-#define CLOCK_REMEMBERED_NS (5 * HR_NS_PER_S) /* region/ownership/clocks.c, and the time between two looks */
-
 #define RECOVERS_NS (12 * HR_NS_PER_S) /* as long as loose.h allows for an outage */
 
 #define COPIED_NS (500 * HR_NS_PER_MS) /* beyond two flushes: the pause after a failed write, and a heartbeat */
@@ -315,17 +313,23 @@ static bool has_stalled_merge(const struct hr_sim *sim, uint32_t region)
     return has;
 }
 
-/* True if this node may give up an absent one before the next look. Stepped clocks count if they are a majority. */
-static bool has_overdue_absence(const struct hr_sim *sim, const struct hr_sim_member *member,
-                                const struct hr_ledger_clocks *clocks)
+/* True if this node may give up an absent one before the next look. */
+static bool has_overdue_absence(const struct hr_sim *sim, const struct hr_sim_member *member)
 {
-    const hr_ns wall_ns = hr_sim_now(sim, member).wall.ns - (clocks->has_stepped_majority ? 0 : member->stepped_ns);
+    const hr_ns wall_ns = hr_sim_unstepped_wall(sim, member) + hr_sim_followed_step(sim, member);
     struct hr_absence absence;
     bool has = false;
     for (uint32_t cursor = 0; hr_estimates_next_absence(estimates_of(member), &cursor, &absence);) {
         has |= (wall_ns + WATCHED_AGAIN_NS) / HR_NS_PER_S - absence.state.at_s > GIVEN_UP_S;
     }
     return has;
+}
+
+/* True if the node has just started, and was away for an hour or more by clocks that its region may have followed. */
+static bool may_return_late(const struct hr_sim *sim, const struct hr_sim_member *member)
+{
+    return member->node.boots > 1 && sim->at - member->started_at <= WATCHED_AGAIN_NS &&
+           sim->steps.followed.max_ns - sim->steps.followed.min_ns > GIVEN_UP_S * HR_NS_PER_S;
 }
 
 static void worsen(struct hr_ledger_condition *condition, enum hr_ledger_trouble trouble)
@@ -412,33 +416,6 @@ static bool may_be_apart(const struct hr_sim *sim, bool was_apart)
     return absent > 1 || (absent == 1 && !is_heard);
 }
 
-static bool is_serving(const struct hr_sim_member *member)
-{
-    return hr_sim_node_is_up(&member->node) && hr_core_wait_reason(member->node.core) == HR_WAIT_NONE;
-}
-
-/* True if stepped clocks are most of those that run, or if half of the running nodes have yet to learn the time. */
-static bool may_lose_time(struct hr_sim *sim, uint32_t region)
-{
-    uint32_t nodes = sim->options->shape.nodes, up = 0, serving = 0, stepped = 0, uninformed = 0;
-    struct hr_sim_member *first = sim->members + (size_t)region * nodes;
-    for (struct hr_sim_member *member = first; member < first + nodes; member++) {
-        if (member->stepped_ns != 0) {
-            member->stepped_until = sim->at + CLOCK_REMEMBERED_NS;
-        }
-        stepped += sim->at < member->stepped_until;
-        up += hr_sim_node_is_up(&member->node);
-        serving += is_serving(member);
-    }
-    for (struct hr_sim_member *member = first; member < first + nodes; member++) {
-        if (serving > 1 && is_serving(member)) {
-            member->informed_boot = member->node.boots;
-        }
-        uninformed += hr_sim_node_is_up(&member->node) && member->informed_boot != member->node.boots;
-    }
-    return (stepped > 1 && 2 * stepped > up) || (stepped > 0 && uninformed > 0 && 2 * uninformed >= up);
-}
-
 static bool is_behind(const struct hr_sim *sim, const struct hr_sim_member *member)
 {
     const struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(member->node.core));
@@ -462,7 +439,7 @@ static hr_ns watch_lag(struct hr_sim *sim, uint32_t region)
             continue;
         }
         bool may_lag = lag->ns > 0 && is_troubled && is_behind(sim, member);
-        for (uint32_t from = first; from < end && !is_serving(member); from++) {
+        for (uint32_t from = first; from < end && !hr_sim_is_serving(member); from++) {
             const hr_ns delay_ns = from == to ? 0 : hr_net_delay_ns(sim->net, from, to);
             if (delay_ns >= HR_WALLS_APART_NS) {
                 lag->ns = hr_max(lag->ns, delay_ns + HR_WALLS_APART_NS);
@@ -470,7 +447,7 @@ static hr_ns watch_lag(struct hr_sim *sim, uint32_t region)
             }
         }
         if (may_lag) {
-            lag->until = sim->at + CLOCK_REMEMBERED_NS;
+            lag->until = sim->at + HR_SIM_CLOCK_REMEMBERED_NS;
         }
     }
     return lag->ns;
@@ -479,19 +456,21 @@ static hr_ns watch_lag(struct hr_sim *sim, uint32_t region)
 static void watch_clocks(struct hr_sim *sim)
 {
     struct hr_ledger_clocks clocks = sim->ledger.clocks;
+    hr_sim_watch_steps(sim);
+    clocks.has_steps = sim->steps.all.min_ns != sim->steps.all.max_ns;
+    clocks.step_min = sim->steps.followed.min_ns;
+    clocks.step_max = sim->steps.followed.max_ns;
     for (const struct hr_sim_member *member = sim->members; member < sim->members + sim->node_count; member++) {
-        clocks.step_min = hr_min(clocks.step_min, member->stepped_ns);
-        clocks.step_max = hr_max(clocks.step_max, member->stepped_ns);
         clocks.drift_ppm = hr_max(clocks.drift_ppm, (uint32_t)abs(member->clock.drift_ppm));
     }
     for (uint32_t region = 0; region < sim->options->shape.regions; region++) {
         const hr_ns lag_ns = watch_lag(sim, region);
         clocks.lag_ns = hr_max(clocks.lag_ns, lag_ns);
-        clocks.has_stepped_majority |= may_lose_time(sim, region);
     }
     hr_ledger_set_clocks(sim->ledger.book, &clocks, sim->at);
     for (const struct hr_sim_member *member = sim->members; member < sim->members + sim->node_count; member++) {
-        if (sim->bounds != NULL && hr_sim_node_is_up(&member->node) && has_overdue_absence(sim, member, &clocks)) {
+        if (sim->bounds != NULL && hr_sim_node_is_up(&member->node) &&
+            (has_overdue_absence(sim, member) || may_return_late(sim, member))) {
             sim->ledger.conditions[member->region].has_loss_cause = true;
         }
     }

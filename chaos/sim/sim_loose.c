@@ -1,9 +1,14 @@
 /* Tells the checker of loose caps what the faults have done to the cluster. */
+#include <string.h>
+
 #include "chaos/sim/sim_state.h"
-#include "region/ownership/quorum.h"
+#include "region/global/loose/peers.h"
 
 #define NOTICES_CUT_NS (2400 * HR_NS_PER_MS)
-#define RECOVERS_NS (12 * HR_NS_PER_S) /* from a fault, a change of owners or the start */
+#define AGREES_ON_SIDES_NS (2 * HR_NS_PER_S) /* after that */
+#define RELAYS_NS (3 * HR_NS_PER_S)          /* a dead link is noticed, and the reports that it lost are repeated */
+#define FOLLOWS_NS (3 * HR_NS_PER_S)         /* until regions that are connected have followed a correction */
+#define RECOVERS_NS (12 * HR_NS_PER_S)       /* from a fault, a change of owners or the start */
 
 enum hr_err hr_sim_loose_init(struct hr_sim *sim)
 {
@@ -12,6 +17,7 @@ enum hr_err hr_sim_loose_init(struct hr_sim *sim)
         if (sim->bounds != NULL && options->shape.regions > 1 && hr_limit_is_loose(&options->limits->limits[i])) {
             sim->loose.checker = hr_loose_checker_new(sim->universe, sim->checker, options->shape.regions);
             sim->loose.condition.may_lose_all = true; /* until the regions have formed */
+            sim->loose.contacts = hr_contacts_of(options->shape.regions, (uint8_t[HR_SIM_REGIONS_MAX]){0});
             sim->loose.condition.urgent_ns = options->urgent_ns;
             for (uint32_t region = 0; region < options->shape.regions; region++) {
                 sim->loose.condition.weights[region] = 1;
@@ -36,29 +42,81 @@ static bool is_cut_between_regions(const struct hr_striking *fault)
            fault->places[0].index != fault->places[1].index;
 }
 
-static enum hr_loose_links watch_links(struct hr_sim *sim)
+/* True once the regions have noticed the latest cut. If it may have hit a relay in use, they may be silent until they
+ * find another. A relay's longer path passes for a queue, which delays noticing a silence. */
+static bool is_settled(const struct hr_sim *sim, hr_ns more_ns)
+{
+    const struct hr_sim_loose *loose = &sim->loose;
+    hr_ns takes_ns = NOTICES_CUT_NS;
+    if (loose->contacts.has_relay) {
+        takes_ns = loose->may_have_cut_relay ? RECOVERS_NS : RELAYS_NS;
+    } else if (loose->cut_at < loose->relayed_until) {
+        takes_ns += HR_LOOSE_QUEUED_NS_MAX;
+    }
+    return sim->at - loose->cut_at >= takes_ns + more_ns;
+}
+
+/* True if the cuts make no region silent to another. */
+static bool is_bridged(const struct hr_sim *sim)
+{
+    return sim->loose.contacts.is_complete && (!sim->loose.may_have_cut_relay || is_settled(sim, 0));
+}
+
+static void watch_faults(struct hr_sim *sim)
 {
     struct hr_sim_loose *loose = &sim->loose;
+    uint8_t cut[HR_SIM_REGIONS_MAX] = {0};
     uint32_t cuts = 0;
     for (uint32_t i = 0; i < sim->active_count; i++) {
         const struct hr_striking *fault = &sim->schedule->all[sim->active[i]];
         if (is_cut_between_regions(fault)) {
+            const uint32_t from = fault->places[0].index, to = fault->places[1].index;
+            cut[from] |= (uint8_t)(1U << to);
+            cut[to] |= (uint8_t)(fault->strike == HR_STRIKE_CUT ? 1U << from : 0);
             cuts++;
         } else if (holds_up_reports(fault->strike)) {
             loose->disturbed_at = sim->at;
         }
     }
-    if (cuts > loose->cuts) {
-        loose->cut_at = sim->at;
-    }
-    if (cuts < loose->cuts) {
+
+    if (loose->contacts.is_uncertain || (cuts < loose->cuts && !is_bridged(sim))) {
         loose->disturbed_at = sim->at;
     }
-    loose->cuts = cuts;
-    if (sim->at - loose->disturbed_at < RECOVERS_NS || sim->at - loose->cut_at < NOTICES_CUT_NS) {
-        return HR_LOOSE_UNRELIABLE;
+    if (loose->contacts.has_relay && sim->at > loose->cut_at) {
+        loose->relayed_until = sim->at + HR_LOOSE_PATH_NS;
     }
-    return cuts > 0 ? HR_LOOSE_CUT : HR_LOOSE_CONNECTED;
+    if (cuts > loose->cuts && sim->at > loose->cut_at) {
+        loose->may_have_cut_relay = loose->contacts.has_relay;
+        loose->cut_at = sim->at;
+    }
+    if (cuts != loose->cuts) {
+        loose->contacts = hr_contacts_of(sim->options->shape.regions, cut);
+    }
+    loose->cuts = cuts;
+}
+
+static void watch_links(struct hr_sim *sim)
+{
+    struct hr_sim_loose *loose = &sim->loose;
+    struct hr_loose_condition *condition = &loose->condition;
+    watch_faults(sim);
+    const bool has_recovered = sim->at - loose->disturbed_at >= RECOVERS_NS;
+    if (!has_recovered || !is_settled(sim, 0)) {
+        condition->links = HR_LOOSE_UNRELIABLE;
+    } else {
+        condition->links = loose->contacts.is_complete ? HR_LOOSE_CONNECTED : HR_LOOSE_CUT;
+    }
+    if (condition->links != HR_LOOSE_CONNECTED) {
+        loose->outage_at = sim->at;
+    }
+
+    const bool has_only_stops = sim->at > RECOVERS_NS && sim->ops == NULL && hr_sim_has_only_stops(sim) &&
+                                !sim->ledger.conditions[sim->options->shape.regions].may_be_apart;
+    condition->is_in_contact = has_only_stops || (has_recovered && is_bridged(sim));
+    condition->is_relayed = sim->at < loose->relayed_until;
+    /* An operator's new weights may not be adopted during a cut. */
+    condition->has_sides = condition->links == HR_LOOSE_CUT && sim->ops == NULL && is_settled(sim, AGREES_ON_SIDES_NS);
+    memcpy(condition->sides, loose->contacts.sides, sizeof(condition->sides));
 }
 
 static void watch_region(struct hr_sim *sim, uint32_t index)
@@ -79,20 +137,25 @@ static void watch_region(struct hr_sim *sim, uint32_t index)
     loose->condition.may_lose_all |= has_failed_over && region->is_wide;
 }
 
-/* When the clocks step forward, a region's time follows with their next messages. */
+/* A region's time may be behind until a correction of its clocks has been confirmed by other regions. */
 static void watch_clocks(struct hr_sim *sim)
 {
-    struct hr_loose_condition *condition = &sim->loose.condition;
-    hr_ns least = INT64_MAX;
+    struct hr_sim_loose *loose = &sim->loose;
+    hr_ns least_step_ns = INT64_MAX;
     for (uint32_t i = 0; i < sim->node_count; i++) {
-        const struct hr_now now = hr_sim_now(sim, &sim->members[i]);
-        least = hr_min(least, hr_min(now.steady, now.wall.ns));
-        condition->clock_max = hr_max(condition->clock_max, hr_max(now.steady, now.wall.ns));
+        least_step_ns = hr_min(least_step_ns, hr_sim_followed_step(sim, &sim->members[i]));
     }
-    if (condition->clock_min == 0 || least - condition->clock_min < HR_NS_PER_S ||
-        sim->at - sim->loose.clock_min_at >= 2 * HR_HEARTBEAT_NS) {
-        condition->clock_min = least;
-        sim->loose.clock_min_at = sim->at;
+    if (least_step_ns <= loose->step_ns || sim->at - hr_max(loose->step_at, loose->outage_at) >= FOLLOWS_NS) {
+        loose->step_ns = least_step_ns;
+        loose->step_at = sim->at;
+    }
+
+    struct hr_loose_condition *condition = &loose->condition;
+    condition->clock_min = INT64_MAX;
+    for (const struct hr_sim_member *member = sim->members; member < sim->members + sim->node_count; member++) {
+        const hr_ns steady = hr_sim_now(sim, member).steady, wall = hr_sim_unstepped_wall(sim, member);
+        condition->clock_min = hr_min(condition->clock_min, hr_min(steady, wall + loose->step_ns));
+        condition->clock_max = hr_max(condition->clock_max, hr_max(steady, wall + hr_sim_followed_step(sim, member)));
     }
 }
 
@@ -105,10 +168,8 @@ void hr_sim_loose_watch(struct hr_sim *sim)
     for (uint32_t i = 0; i < sim->options->shape.regions; i++) {
         watch_region(sim, i);
     }
+    watch_links(sim);
     watch_clocks(sim);
-    loose->condition.links = watch_links(sim);
-    loose->condition.is_in_contact = sim->at > RECOVERS_NS && sim->ops == NULL && hr_sim_has_only_stops(sim) &&
-                                     !sim->ledger.conditions[sim->options->shape.regions].may_be_apart;
     if (loose->condition.links == HR_LOOSE_CONNECTED) {
         loose->condition.failovers = 0;
         loose->condition.may_lose_all = false;

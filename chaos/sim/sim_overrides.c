@@ -15,12 +15,14 @@
 #define KEYS 16
 #define CHANGES_MAX 64 /* of one key */
 #define TURN_NS (100 * HR_NS_PER_MS)
-#define CHANGES_ONE_IN 4 /* turns */
+#define REACHES_NS (2 * HR_NS_PER_S) /* all nodes, while nothing holds up the reports of loose caps */
+#define CHANGES_ONE_IN 4             /* turns */
 
 struct key {
     char value[8];
     struct hr_params params; /* of a peek */
     struct hr_shape shape;
+    hr_ns changed_at;
     uint32_t change_count;
     struct hr_override_entry changes[CHANGES_MAX + 1]; /* numbered from 1 */
 };
@@ -137,15 +139,45 @@ void hr_sim_restore_overrides(struct hr_sim *sim, uint32_t node)
     hr_core_note_overrides(member->node.core);
 }
 
-void hr_sim_check_overrides(struct hr_sim *sim, uint32_t node)
+static void save_all(struct hr_sim *sim)
 {
-    for (uint32_t k = 0; sim->overrides != NULL && k < KEYS; k++) {
-        for (uint32_t other = 0; other < sim->node_count; other++) {
-            hr_checker_note(sim->checker, HR_CHECK_OVERRIDES,
-                            store_of(sim, node)->changes[k] >= store_of(sim, other)->changes[k], sim->at,
-                            "%s lacks the latest change of the override of %s", sim->members[node].name,
-                            sim->overrides->keys[k].value);
+    for (uint32_t i = 0; i < sim->node_count; i++) {
+        if (hr_sim_node_is_up(&sim->members[i].node)) {
+            save(sim, i);
         }
+    }
+}
+
+/* Every node must have the latest change that any has. */
+static void check_key(struct hr_sim *sim, uint32_t k)
+{
+    uint32_t latest = 0;
+    for (uint32_t node = 0; node < sim->node_count; node++) {
+        latest = hr_max(latest, store_of(sim, node)->changes[k]);
+    }
+    for (uint32_t node = 0; node < sim->node_count; node++) {
+        hr_checker_note(sim->checker, HR_CHECK_OVERRIDES, store_of(sim, node)->changes[k] == latest, sim->at,
+                        "%s lacks the latest change of the override of %s", sim->members[node].name,
+                        sim->overrides->keys[k].value);
+    }
+}
+
+void hr_sim_check_overrides(struct hr_sim *sim)
+{
+    if (sim->overrides == NULL) {
+        return;
+    }
+    save_all(sim);
+    for (uint32_t k = 0; k < KEYS; k++) {
+        check_key(sim, k);
+    }
+}
+
+static void check_prompt(struct hr_sim *sim, uint32_t k)
+{
+    const hr_ns changed_at = sim->overrides->keys[k].changed_at;
+    if (sim->loose.checker != NULL && changed_at > sim->loose.outage_at && sim->at - changed_at >= REACHES_NS) {
+        check_key(sim, k);
     }
 }
 
@@ -178,6 +210,7 @@ static void change(struct hr_sim *sim, uint32_t node, struct key *key)
     const struct hr_override_entry *written = entry_of(table, entry.id);
     if (written != NULL) {
         key->changes[++key->change_count] = *written;
+        key->changed_at = sim->at;
     }
     hr_core_note_overrides(member->node.core);
     save(sim, node);
@@ -220,13 +253,10 @@ void hr_sim_judge_override(struct hr_sim *sim, const struct hr_sim_query *ask)
 void hr_sim_drive_overrides(struct hr_sim *sim)
 {
     struct hr_sim_overrides *overrides = sim->overrides;
-    for (uint32_t i = 0; i < sim->node_count; i++) {
-        if (hr_sim_node_is_up(&sim->members[i].node)) {
-            save(sim, i);
-        }
-    }
+    save_all(sim);
     uint32_t node = (uint32_t)hr_rng_below(&overrides->rng, sim->node_count);
     uint32_t k = (uint32_t)hr_rng_below(&overrides->rng, KEYS);
+    check_prompt(sim, k);
     const struct hr_sim_member *member = &sim->members[node];
     struct key *key = &overrides->keys[k];
     const struct hr_sim_query peek = {.part = &key->shape,

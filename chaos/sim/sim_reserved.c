@@ -5,14 +5,15 @@
 #define REGION_TIME_NS HR_NS_PER_S /* a node knows its region's time to within this */
 #define DRIFT_PART 1000            /* no clock drifts faster */
 
-/* A region may forget when both copies of a counter are gone, a store is lost, it is founded twice, a wall clock is
- * stepped, or its limits change. */
+/* A region may forget when both copies of a counter are gone, a store is lost, it is founded twice, its time
+ * follows a step of its clocks, or its limits change. */
 static void watch_exceptions(struct hr_sim *sim, uint32_t region)
 {
     const struct hr_ledger_marks *marks = &sim->ledger.conditions[region].marks;
     bool is_excused = marks->uncopied > 0 || marks->wipes > 0 || sim->ops != NULL ||
                       (sim->bounds != NULL && hr_sim_marks(sim, region).is_apart);
-    for (uint32_t i = 0; i < sim->options->shape.nodes; i++) {
+    const bool may_have_followed = sim->steps.followed.min_ns != sim->steps.followed.max_ns;
+    for (uint32_t i = 0; i < sim->options->shape.nodes && may_have_followed; i++) {
         is_excused |= sim->members[region * sim->options->shape.nodes + i].stepped_until > 0;
     }
     if (is_excused) {

@@ -3,6 +3,7 @@
 #ifndef HR_CHAOS_SIM_SIM_STATE_H
 #define HR_CHAOS_SIM_SIM_STATE_H
 
+#include "base/minmax.h"
 #include "chaos/check/balance.h"
 #include "chaos/check/bounds.h"
 #include "chaos/check/ledger.h"
@@ -15,6 +16,7 @@
 #include "chaos/sim/routes.h"
 #include "chaos/sim/sim.h"
 #include "chaos/world/clock.h"
+#include "chaos/world/contacts.h"
 #include "chaos/world/disk.h"
 #include "chaos/world/queue.h"
 #include "node/admin/limits/catalog.h"
@@ -177,15 +179,34 @@ struct hr_sim_member {
 struct hr_sim_loose {
     struct hr_loose_checker *checker; /* NULL: no loose cap is shared between regions */
     struct hr_loose_condition condition;
-    uint32_t cuts;      /* between whole regions */
-    hr_ns cut_at;       /* when the latest of them began */
-    hr_ns disturbed_at; /* when anything else could last hold up a report */
-    hr_ns clock_min_at; /* when condition.clock_min was read */
+    struct hr_contacts contacts;
+    uint32_t cuts;           /* between whole regions */
+    hr_ns cut_at;            /* when the latest of them began */
+    bool may_have_cut_relay; /* one was in use then */
+    hr_ns relayed_until;     /* a relay may have carried recent reports until then */
+    hr_ns disturbed_at;      /* when anything else could last hold up a report */
+    hr_ns outage_at;         /* when the links last were not HR_LOOSE_CONNECTED */
+    hr_ns step_ns;           /* every region's time has followed a step of at least this */
+    hr_ns step_at;           /* since when all clocks have shown a greater one to regions that are connected */
     struct hr_sim_loose_region {
         struct hr_bounds_marks marks;
         uint32_t faults;
         bool had_fault, is_wide; /* in this outage: a fault; faults of several nodes */
     } regions[HR_SIM_REGIONS_MAX];
+};
+
+/* A node remembers another's clock for this long (region/ownership/clocks.c), with the time between two looks. */
+#define HR_SIM_CLOCK_REMEMBERED_NS (5 * HR_NS_PER_S)
+
+/* Steps of wall clocks. A range includes 0. */
+struct hr_sim_steps {
+    struct hr_sim_step_range {
+        hr_ns min_ns, max_ns;
+    } all;                                               /* so far */
+    struct hr_sim_step_range followed;                   /* those that some region's time may have followed */
+    struct hr_sim_step_range recent[HR_SIM_REGIONS_MAX]; /* since no clock of the region was remembered as stepped */
+    bool was_alone;    /* only one region ran, so that no other could confirm a step */
+    bool is_time_lost; /* a region could not tell the time, and may follow any step */
 };
 
 struct hr_sim_reboot {
@@ -248,6 +269,7 @@ struct hr_sim {
     struct hr_key_space *universe;
     struct hr_sim_loose loose;
     struct hr_sim_ledger ledger;
+    struct hr_sim_steps steps;
     struct hr_sim_operator *ops;                  /* NULL: the run has no operator */
     struct hr_balance *balance;                   /* NULL: likewise, or a fault may have lost counts */
     struct hr_id128 *quota_ids;                   /* of each counter, if it is a strict quota's; NULL: not known yet */
@@ -321,6 +343,23 @@ static inline hr_ns hr_sim_epoch(const struct hr_sim *sim)
 static inline struct hr_now hr_sim_now(const struct hr_sim *sim, const struct hr_sim_member *member)
 {
     return hr_sim_clock_read(&member->clock, sim->at);
+}
+
+/* What the node's wall clock would show without its steps. */
+static inline hr_ns hr_sim_unstepped_wall(const struct hr_sim *sim, const struct hr_sim_member *member)
+{
+    return hr_sim_now(sim, member).wall.ns - member->stepped_ns;
+}
+
+/* The node's present step, as far as a region's time may have followed it. */
+static inline hr_ns hr_sim_followed_step(const struct hr_sim *sim, const struct hr_sim_member *member)
+{
+    return hr_min(hr_max(member->stepped_ns, sim->steps.followed.min_ns), sim->steps.followed.max_ns);
+}
+
+static inline bool hr_sim_is_serving(const struct hr_sim_member *member)
+{
+    return hr_sim_node_is_up(&member->node) && hr_core_wait_reason(member->node.core) == HR_WAIT_NONE;
 }
 
 /* Which nodes' counters are one to the checker; in a cluster, what the bounds are told goes by regions. */
@@ -402,6 +441,9 @@ struct hr_ledger_finding hr_sim_ledger_note(struct hr_sim *sim, enum hr_loose_ev
                                             const struct hr_bounds_query *query);
 void hr_sim_ledger_release(struct hr_sim *sim, enum hr_loose_event event, const struct hr_sim_query *ask);
 
+/* sim_steps.c: around each change of the faults, and every second */
+void hr_sim_watch_steps(struct hr_sim *sim);
+
 /* sim_audit.c: after the run */
 void hr_sim_audit_ledger(struct hr_sim *sim, uint32_t shape);
 void hr_sim_judge_usage(struct hr_sim *sim, const struct hr_sim_query *ask, const struct hr_span *result); /* or NULL */
@@ -460,7 +502,7 @@ HR_MUST enum hr_err hr_sim_overrides_init(struct hr_sim *sim);
 void hr_sim_drive_overrides(struct hr_sim *sim);
 void hr_sim_restore_overrides(struct hr_sim *sim, uint32_t node);               /* as it starts */
 void hr_sim_judge_override(struct hr_sim *sim, const struct hr_sim_query *ask); /* the decision is in sim->told */
-void hr_sim_check_overrides(struct hr_sim *sim, uint32_t node);                 /* after the faults */
+void hr_sim_check_overrides(struct hr_sim *sim);                                /* 30 s after the faults */
 
 /* sim_central.c: the decision is in sim->told */
 struct hr_central *hr_sim_central_new(const struct hr_sim *sim);

@@ -89,13 +89,13 @@ void hr_sim_watch_region(struct hr_sim *sim, uint32_t region)
     uint32_t nodes = sim->options->shape.nodes;
     condition.faults = hr_sim_faults_of(sim, region, &condition.is_wide);
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
-        hr_ns safe = hr_sim_safe_until(sim, i), wall = hr_sim_now(sim, &sim->members[i]).wall.ns;
+        hr_ns safe = hr_sim_safe_until(sim, i), wall = hr_sim_unstepped_wall(sim, &sim->members[i]);
         if (hr_sim_node_is_up(&sim->members[i].node)) {
             condition.founders += hr_ownership_counts(hr_core_ownership(core_of(sim, i)), 0).founded;
         }
         condition.safe_until = hr_min(safe, condition.safe_until);
-        condition.wall_min.ns = hr_min(wall, condition.wall_min.ns);
-        condition.wall_max.ns = hr_max(wall, condition.wall_max.ns);
+        condition.wall_min.ns = hr_min(wall + sim->steps.followed.min_ns, condition.wall_min.ns);
+        condition.wall_max.ns = hr_max(wall + sim->steps.followed.max_ns, condition.wall_max.ns);
     }
     hr_bounds_condition(sim->bounds, region, &condition, sim->at);
 }
@@ -369,6 +369,9 @@ void hr_sim_check_healed(struct hr_sim *sim)
             check_region(sim, i);
         }
     }
+    if (is_far) {
+        hr_sim_check_overrides(sim);
+    }
     for (uint32_t i = 0; i < sim->node_count; i++) {
         if (sim->members[i].is_held) {
             continue;
@@ -377,7 +380,6 @@ void hr_sim_check_healed(struct hr_sim *sim)
         if (is_far) {
             check_members(sim, i, true);
             check_map_entries(sim, i);
-            hr_sim_check_overrides(sim, i);
         }
         uint32_t jobs = hr_sim_node_job_count(&sim->members[i].node);
         hr_checker_note(sim->checker, HR_CHECK_QUEUES, jobs == 0, sim->at, "%s still has %u requests under way",

@@ -147,6 +147,17 @@ class Simulated(Case):
             self.fails("--start must be a date, or a time such as 2026-01-31T23:59:30Z, from 2000 to 2079 "
                        "(see headroom-chaos sim --help)", f"sim --start {start}")
 
+    def test_faults_of_whole_regions_come_with_a_start_and_can_be_repeated(self):
+        self.write("l.yaml", PER_KEY)
+        run = self.result("sim --limits l.yaml --lasts 20s --faults whole-regions")
+        self.assertGreater(len(run["faults"]), 0)
+        self.assertLessEqual({fault["kind"] for fault in run["faults"]}, {"cut", "cut-one-way", "step-wall"})
+        self.assertRegex(run["command"], r"--start 20\d\d-\d\d-(28|29|30|31)T23:59:")
+        self.assertEqual(self.result(run["command"].removeprefix("headroom-chaos "))["trace"], run["trace"])
+        for option in ("--nodes", "--regions"):
+            self.fails(f"--faults whole-regions needs {option} 2 or more (see headroom-chaos sim --help)",
+                       f"sim --faults whole-regions {option} 1")
+
     def test_recorded_requests_keep_their_costs_keys_regions_and_times(self):
         self.write("l.yaml", "limits: [{name: l, key: k, rate: 10/h}, {name: other, key: k, rate: 1/h, when: {k: c}}]")
         self.write("r.jsonl", line(0, attributes={"k": "a", "region": "eu"}, cost=6) +

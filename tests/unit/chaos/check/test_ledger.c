@@ -403,6 +403,41 @@ static void usage_must_equal_what_clients_were_told(void **state)
     assert_int_equal(bill_as(fixture, (struct hr_ledger_usage){.used = 4}), WRONG);
 }
 
+static bool regions_may_say(struct fixture *fixture, uint64_t first, uint64_t second)
+{
+    const uint64_t before = violations(fixture);
+    struct hr_bounds_query query = query_of(fixture, 1);
+    for (query.region = 0; query.region < 2; query.region++) {
+        const struct hr_ledger_usage usage = {.used = query.region == 0 ? first : second};
+        hr_ledger_judge_usage(fixture->ledger, &query, &fixture->touch, &usage, &fixture->audit);
+    }
+    return violations(fixture) == before;
+}
+
+static void regions_must_agree_on_a_loose_quota_that_was_reset(void **state)
+{
+    struct fixture *fixture = start_regions(state, "quota: 20/day, scope: global, cap: loose", 2);
+    pass(fixture, 20, HR_LEDGER_CALM);
+    (void)call(fixture, 5, &allowed);
+    adjust(fixture, HR_ADJUST_RESET, 1, &allowed);
+    (void)call(fixture, 2, &allowed);
+    assert_true(regions_may_say(fixture, 2, 2));
+    assert_true(regions_may_say(fixture, 0, 0));
+    assert_false(regions_may_say(fixture, 2, 7));
+    assert_false(regions_may_say(fixture, 2, 1));
+}
+
+static void only_a_step_that_a_region_may_have_followed_excuses_a_new_period(void **state)
+{
+    struct fixture *fixture = start_after_midnight(state, QUOTA);
+    assert_int_equal(call(fixture, 20, &allowed), RIGHT);
+    hr_ledger_set_clocks(fixture->ledger, &(struct hr_ledger_clocks){.has_steps = true}, fixture->at);
+    assert_left(fixture, 0, 0);
+    hr_ledger_set_clocks(fixture->ledger, &(struct hr_ledger_clocks){.step_max = DAY_NS, .has_steps = true},
+                         fixture->at);
+    assert_left(fixture, 0, 20);
+}
+
 static void rolling_restarts_excuse_no_mark(void **state)
 {
     struct fixture *fixture = start_after_midnight(state, QUOTA);
@@ -685,6 +720,8 @@ int main(void)
         TEST(a_hot_bucket_may_lack_its_unreported_units),
         TEST(a_region_must_get_its_reserve_of_a_strict_cap),
         TEST(usage_must_equal_what_clients_were_told),
+        TEST(regions_must_agree_on_a_loose_quota_that_was_reset),
+        TEST(only_a_step_that_a_region_may_have_followed_excuses_a_new_period),
         TEST(rolling_restarts_excuse_no_mark),
         TEST(a_brief_figure_is_off_by_at_most_what_was_sent_during_the_incidents),
         TEST(a_reset_during_an_incident_counts_as_what_it_cleared),

@@ -122,6 +122,50 @@ static void a_cut_allows_what_came_before_it_was_noticed_and_a_request_per_regio
     assert_false(accepts(HR_LOOSE_DECIDED, 0, true, 0));
 }
 
+static void pass_with(hr_ns span, struct hr_loose_condition condition)
+{
+    now += span;
+    condition.weights[0] = condition.weights[1] = condition.weights[2] = 1;
+    hr_loose_checker_update(loose, &condition, now);
+}
+
+static void a_relay_may_miss_usage_until_it_works_but_nothing_may_be_presumed(void **state)
+{
+    (void)state;
+    pass_with(0, (struct hr_loose_condition){HR_LOOSE_CONNECTED, .is_in_contact = true});
+    pass_with(0, (struct hr_loose_condition){HR_LOOSE_UNRELIABLE, .is_in_contact = true});
+    admit(0, 50);
+    pass_with(2 * HR_NS_PER_S, (struct hr_loose_condition){HR_LOOSE_UNRELIABLE, .is_in_contact = true});
+    assert_remaining(190, 240);
+    pass_with(HR_NS_PER_S, (struct hr_loose_condition){HR_LOOSE_CONNECTED, .is_relayed = true});
+    assert_remaining(190, 200);
+}
+
+static void a_relay_takes_twice_the_delay(void **state)
+{
+    const struct hr_loose_condition relayed = {HR_LOOSE_CONNECTED, .is_relayed = true};
+    (void)state;
+    pass_with(0, relayed);
+    admit(0, 50);
+    pass_with(550 * HR_NS_PER_MS, relayed);
+    assert_remaining(190, 240);
+    pass_with(1, relayed);
+    assert_remaining(190, 200);
+}
+
+/* Region 2 counts the 20 units of its side as 30, and the 10 of region 0 at most once. */
+static void a_side_counts_its_usage_by_its_share(void **state)
+{
+    (void)state;
+    pass(1, HR_LOOSE_UNRELIABLE, 0);
+    pass_with(HR_NS_PER_S, (struct hr_loose_condition){HR_LOOSE_CUT, .has_sides = true, .sides = {1, 6, 6}});
+    admit(0, 10);
+    admit(1, 20);
+    assert_remaining(200, 240);
+    pass(1, HR_LOOSE_UNRELIABLE, 0);
+    assert_remaining(150, 240);
+}
+
 static void a_crash_may_lose_recent_usage_only(void **state)
 {
     (void)state;
@@ -213,6 +257,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_cut_allows_what_came_before_it_was_noticed_and_a_request_per_region, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_spent_quota_is_denied_within_the_promised_time, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_relay_may_miss_usage_until_it_works_but_nothing_may_be_presumed, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_relay_takes_twice_the_delay, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_side_counts_its_usage_by_its_share, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_crash_may_lose_recent_usage_only, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
