@@ -63,9 +63,10 @@ static enum hr_accuracy accuracy_of(struct hr_limiter *limiter, const struct hr_
     const enum hr_loss least =
         hr_exposure_least(limiter, hr_limiter_base(limiter, touched->version), touched->mode, from_s);
     const struct hr_figure figure = {touched->id, version->is_loose, least, from_s, until_s};
-    const bool is_pending =
-        (version->is_loose && limiter->usage.regions.count > 1 && !limiter->usage.has_all_regions) ||
-        has_overdue_block(limiter, touched->id) || has_overdue_block(limiter, hr_previous_id(touched->id));
+    const struct hr_usage_pool *pool = &limiter->usage;
+    const bool lacks_reports = pool->regions.count > 1 && (!pool->has_all_regions || pool->needs_resync);
+    const bool is_pending = (version->is_loose && lacks_reports) || has_overdue_block(limiter, touched->id) ||
+                            has_overdue_block(limiter, hr_previous_id(touched->id));
     return hr_max(hr_estimates_accuracy(&limiter->estimates, &figure),
                   is_pending ? HR_ACCURACY_PENDING : HR_ACCURACY_EXACT);
 }

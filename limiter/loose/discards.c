@@ -38,6 +38,17 @@ bool hr_usage_discard(struct hr_limiter *limiter, const struct hr_usage_rule *ru
     return true;
 }
 
+bool hr_usage_must_be_repeated(const struct hr_limiter *limiter, const struct hr_usage_report *report)
+{
+    /* The sender keeps the refunds of a quota or fixed window for its whole period. */
+    const bool has_refunds = report->totals.refunded > 0 && !hr_algorithm_resets_each_period(report->rule.algorithm);
+    if (!report->epoch.is_reset && !has_refunds) {
+        return false;
+    }
+    const struct hr_cell *cell = hr_table_first_with_hi(&limiter->table, report->id.hi); /* live or dormant */
+    return cell->version != 0 && cell->id.hi == report->id.hi;
+}
+
 void hr_usage_review_discards(struct hr_limiter *limiter)
 {
     struct hr_usage_discards *discards = &limiter->usage.discards;

@@ -8,8 +8,12 @@
 
 #include "limiter/loose/report.h"
 
-/* True if reports of this rule are to be dropped. The rule is then remembered. */
+/* True if reports of this rule cannot be booked here. The rule is then remembered. */
 bool hr_usage_discard(struct hr_limiter *limiter, const struct hr_usage_rule *rule);
+
+/* True if such a report must be rejected instead, so that it is repeated. A sender forgets a counter that a reset or
+ * refund has emptied, once that is acknowledged. No resync would then correct the counter that this region has kept. */
+bool hr_usage_must_be_repeated(const struct hr_limiter *limiter, const struct hr_usage_report *report);
 
 /* Call after a load. Sets needs_resync if reports that were dropped could be booked now. */
 void hr_usage_review_discards(struct hr_limiter *limiter);

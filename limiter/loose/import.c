@@ -455,7 +455,7 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
     hr_assert(!report->is_release);
     hr_assert(origin->region < limiter->usage.regions.count);
     if (hr_usage_discard(limiter, &report->rule)) {
-        return true;
+        return !hr_usage_must_be_repeated(limiter, report);
     }
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = cell_for(limiter, report, &context);

@@ -116,9 +116,9 @@ struct hr_usage_origin {
     bool is_weightless; /* the node file gives its region weight 0 */
 };
 
-/* Books a report that is no release, and whose numbers are at most HR_COST_MAX. One of a limit that is missing
- * here is dropped (discards.h). False: try again later, because there is no memory, or its period has not begun here.
- */
+/* Books a report that is no release, and whose numbers are at most HR_COST_MAX. Most reports of a limit that is
+ * missing here are dropped (discards.h). False: try again later, because there is no memory, its period has not begun
+ * here, or it must wait for its limit. */
 bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *report,
                      const struct hr_usage_origin *origin, struct hr_now now);
 

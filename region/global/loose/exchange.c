@@ -53,10 +53,11 @@ struct hr_loose {
     struct hr_loose_status counts;
     bool is_wanted, is_active;
     bool is_healed, has_scans;
-    uint8_t routed; /* a bit for each region that had all its owners when has_scans was last brought up to date */
+    bool asks_for_resync; /* by new claims, which some peers have yet to see */
+    uint8_t routed;       /* a bit for each region that had all its owners when has_scans was last brought up to date */
     hr_ns started_at, tick_at, step_at;
     hr_ns drained_at; /* all reports that were due at this time have been sent or queued */
-    hr_ns healing_at; /* when a silent region last returned, or one was first heard */
+    hr_ns healing_at; /* when a silent region last returned, one was first heard, or a resync was asked for */
     enum phase phase;
     hr_ns reporting_until;
     uint64_t message_number;
@@ -344,12 +345,16 @@ static bool awaits_first_contact(const struct hr_loose *loose, hr_ns now)
     return awaits && !loose->is_healed;
 }
 
-/* Usage that was presumed for a region is given back once its real usage has arrived. */
+/* Usage that was presumed for a region is given back once its real usage has arrived. A resync is awaited likewise. */
 static void update_healing(struct hr_loose *loose, hr_ns now)
 {
-    if ((pool_of(loose, 0)->side.silent & ~loose->peers.side.silent) != 0 || awaits_first_contact(loose, now)) {
+    const bool has_returned = (pool_of(loose, 0)->side.silent & ~loose->peers.side.silent) != 0;
+    if (has_returned || loose->asks_for_resync || awaits_first_contact(loose, now)) {
         loose->healing_at = now;
         loose->is_healed = false;
+    }
+    if (hr_loose_peers_know_map(&loose->peers, loose->map_version)) {
+        loose->asks_for_resync = false;
     }
     hr_ns healing_ns = now - loose->healing_at;
     if (loose->is_healed || healing_ns < HEALING_NS_MIN ||
@@ -390,7 +395,8 @@ static void update_pools(struct hr_loose *loose, const struct hr_cap_standing *s
             hr_usage_promote(pool, loose->lazy_round + round);
         }
         if (pool->needs_resync) {
-            pool->needs_resync = false;
+            pool->needs_resync = pool->has_all_regions = false;
+            loose->asks_for_resync = true;
             claim_anew(loose, worker);
         }
     }

@@ -308,6 +308,16 @@ bool hr_loose_peers_are_caught_up(const struct hr_loose_peers *peers)
     return are;
 }
 
+bool hr_loose_peers_know_map(const struct hr_loose_peers *peers, uint32_t version)
+{
+    for (uint32_t member = 0; member < peers->members->count; member++) {
+        if (peers->all[member].is_up && peers->all[member].known_map != version) {
+            return false;
+        }
+    }
+    return true;
+}
+
 hr_ns hr_loose_peers_late_ns(const struct hr_loose_peers *peers, uint32_t region)
 {
     hr_ns late_ns = 0;

@@ -118,6 +118,9 @@ void hr_loose_peers_tick(struct hr_loose_peers *peers, const struct hr_cap_stand
 
 bool hr_loose_peers_are_caught_up(const struct hr_loose_peers *peers);
 
+/* True if all peers that are up have this version of this node's map. */
+bool hr_loose_peers_know_map(const struct hr_loose_peers *peers, uint32_t version);
+
 /* How late the reports from a region are, by its own account; 0 up to HR_LOOSE_LATE_NS. */
 hr_ns hr_loose_peers_late_ns(const struct hr_loose_peers *peers, uint32_t region);
 

@@ -1,6 +1,7 @@
 /* How much work a change of owners causes with many loose counters, and what has to wait for it. */
 #include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
+#include "limiter/adjust/reading.h"
 #include "limiter/loose/report.h"
 #include "node/core/core_state.h"
 #include "region/global/loose/exchange.h"
@@ -259,6 +260,50 @@ static void usage_stays_exact_while_a_stopped_region_starts(void **state)
     close_world(world);
 }
 
+static void load_in_us(struct world *world, const struct hr_limit_set *set)
+{
+    for (uint32_t i = US_1; i < NODES; i++) {
+        assert_int_equal(hr_core_load(world->cluster.cores[i], set, cluster_now(&world->cluster, i)), HR_OK);
+    }
+}
+
+static bool is_pending_at(const struct world *world, uint32_t index)
+{
+    static struct hr_decision reading;
+    const struct hr_attribute attributes[] = {{HR_SPAN("route"), hr_span_of(routes[QUOTA])},
+                                              {HR_SPAN("customer"), HR_SPAN("0")}};
+    const struct hr_request request = {.attributes = attributes, .attribute_count = COUNT(attributes)};
+    assert_int_equal(hr_limiter_read(hr_shard_limiter(hr_core_shard(world->cluster.cores[index])), &request,
+                                     cluster_now(&world->cluster, index), &reading),
+                     HR_OK);
+    return reading.rows[0].accuracy.used == HR_ACCURACY_PENDING;
+}
+
+/* The request for the dropped reports is lost at first, in a cut that is too short to count as a split. */
+static void usage_is_pending_until_dropped_reports_have_been_repeated(void **state)
+{
+    (void)state;
+    static struct hr_limit_set without_quota;
+    static uint64_t memory[4096];
+    struct world *world = open_loose();
+    assert_int_equal(hr_limit_set_build(&without_quota, world->limits, 1, memory, sizeof(memory)), HR_OK);
+    load_in_us(world, &without_quota);
+    for (uint32_t customer = 0; customer < FEW; customer++) {
+        assert_true(spend(world, EU, QUOTA, customer, 50));
+    }
+    idle(world, 12000);
+    const uint64_t dropped = received_in(world, US);
+
+    load_in_us(world, &world->cluster.set);
+    for (int ms = 0; is_pending_at(world, US_1) || is_pending_at(world, US_1 + 1); ms++) {
+        assert_true(ms < 3000);
+        world->cluster.is_cut[US][EU] = ms < 1000;
+        idle(world, 1);
+    }
+    assert_true(received_in(world, US) >= dropped + FEW);
+    close_world(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -270,6 +315,7 @@ int main(void)
         cmocka_unit_test(a_restarted_region_has_all_usage_before_it_says_so),
         cmocka_unit_test(a_restarted_region_does_not_believe_an_older_one_at_once),
         cmocka_unit_test(usage_stays_exact_while_a_stopped_region_starts),
+        cmocka_unit_test(usage_is_pending_until_dropped_reports_have_been_repeated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

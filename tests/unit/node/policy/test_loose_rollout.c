@@ -1,4 +1,5 @@
 /* A loose cap while one region has a changed limits file and the other has not. */
+#include "limiter/adjust/adjust.h"
 #include "node/config/limits/limits.h"
 #include "region/global/loose/wire.h"
 #include "tests/lib/policy_fixture.h"
@@ -230,6 +231,81 @@ static void a_rule_beyond_those_that_are_remembered_is_asked_for_too(void **stat
     close_regions();
 }
 
+/* Returns how many reports us has rejected. They are due again. */
+static uint32_t report_to_us(void)
+{
+    struct hr_limiter *sender = regions[EU].limiter;
+    struct hr_usage_receipt rejected[4];
+    struct hr_usage_export export;
+    uint32_t count = 0;
+    while (hr_usage_export(sender, now, &export)) {
+        const struct hr_usage_report *report = hr_usage_address(&export, US);
+        if (!hr_usage_import(regions[US].limiter, report, &(struct hr_usage_origin){.region = EU}, now)) {
+            assert_true(count < COUNT_OF(rejected));
+            rejected[count++] = hr_usage_receipt_of(&export, US, 0);
+        }
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        hr_usage_note_outcome(hr_usage_pool_of(sender), rejected[i], HR_USAGE_FAILED);
+    }
+    return count;
+}
+
+static void adjust_in_eu(enum hr_adjust_kind kind, const char *attributes, uint64_t cost)
+{
+    const struct hr_request request = request_of(attributes, cost);
+    assert_int_equal(hr_limiter_adjust(regions[EU].limiter, &request, (struct hr_adjustment){.kind = kind}, now),
+                     HR_OK);
+}
+
+/* Once its report is acknowledged, eu forgets the empty counter. So no resync would correct the one that us has kept.
+ */
+static void a_reset_or_refund_reaches_a_counter_whose_limit_was_missing(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *file;
+        enum hr_adjust_kind kind;
+    } cases[] = {
+        {LIMIT("rate: 100/d"), HR_ADJUST_RESET},
+        {LIMIT("rate: 100/d"), HR_ADJUST_REFUND},
+        {LIMIT("algorithm: sliding_log, rate: 100/d"), HR_ADJUST_RESET},
+        {LIMIT("algorithm: sliding_log, rate: 100/d"), HR_ADJUST_REFUND},
+        {LIMIT("algorithm: sliding_window, rate: 100/d"), HR_ADJUST_RESET},
+        {LIMIT("quota: 100/lifetime"), HR_ADJUST_RESET},
+        {LIMIT("quota: 100/month"), HR_ADJUST_RESET},
+        {LIMIT("quota: 100/month"), HR_ADJUST_REFUND},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        open_with(cases[i].file, cases[i].file);
+        assert_true(take(&regions[EU], "org=a", 100));
+        exchange(regions);
+        load(&regions[US], "limits: []");
+        adjust_in_eu(cases[i].kind, "org=a", 100);
+        (void)report_to_us();
+        pass(MINUTES(90));
+        sweep(&regions[EU]);
+        load(&regions[US], cases[i].file);
+        assert_true(resync_if_needed());
+        exchange(regions);
+        assert_int_equal(remaining(&regions[US], "org=a"), 100);
+        assert_int_equal(remaining(&regions[EU], "org=a"), 100);
+        close_regions();
+    }
+}
+
+static void a_reset_or_refund_of_an_unknown_counter_is_not_repeated(void **state)
+{
+    (void)state;
+    open_with(LIMIT("rate: 100/d"), "limits: []");
+    assert_true(take(&regions[EU], "org=a", 60) && take(&regions[EU], "org=b", 60));
+    assert_int_equal(report_to_us(), 0);
+    adjust_in_eu(HR_ADJUST_RESET, "org=a", 0);
+    adjust_in_eu(HR_ADJUST_REFUND, "org=b", 60);
+    assert_int_equal(report_to_us(), 0);
+    close_regions();
+}
+
 /* --- advice --- */
 
 static bool advises_bucket(const char *text, uint32_t region_count)
@@ -268,6 +344,8 @@ int main(void)
         cmocka_unit_test(a_new_period_in_one_region_after_the_other_counts_usage_once),
         cmocka_unit_test(a_block_arrives_when_its_penalty_comes),
         cmocka_unit_test(a_rule_beyond_those_that_are_remembered_is_asked_for_too),
+        cmocka_unit_test(a_reset_or_refund_reaches_a_counter_whose_limit_was_missing),
+        cmocka_unit_test(a_reset_or_refund_of_an_unknown_counter_is_not_repeated),
         cmocka_unit_test(a_bucket_is_advised_for_a_loose_window_or_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
