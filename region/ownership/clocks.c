@@ -186,12 +186,22 @@ static void update_wall(struct hr_clocks *clocks, int64_t common_ns, hr_ns now)
     clocks->has_time |= clocks->discovery->has_served;
 }
 
+/* Without peers no majority can take a held step back, so the node's own clock does. The region's time is unchanged. */
+static void forget_undone_step(struct hr_clocks *clocks, const struct hr_clock_readings *readings, hr_ns now)
+{
+    const int64_t off_ns = hr_clock_shows(readings->least_ns[0], now) - hr_clock_shows(clocks->wall.ahead_ns, now);
+    if (readings->known == 1 && hr_max(off_ns, -off_ns) <= HR_CLOCK_STEP_NS) {
+        clocks->agreed.ahead_ns = clocks->wall.ahead_ns;
+    }
+}
+
 void hr_clocks_weigh(struct hr_clocks *clocks, struct hr_now now)
 {
     struct hr_clock_readings readings;
     const int64_t common_ns = list_clocks(clocks, now, &readings);
     update_agreed(clocks, &readings, common_ns, now);
     update_wall(clocks, common_ns, now.steady);
+    forget_undone_step(clocks, &readings, now.steady);
     clocks->doubt = doubt_of(&readings, clocks->agreed.ahead_ns, now.steady);
     tell_limiters(clocks, now);
 }

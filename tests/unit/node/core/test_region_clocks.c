@@ -135,6 +135,24 @@ static void nodes_that_restart_in_turn_keep_holding_a_step(void **state)
     close_world(world);
 }
 
+static void a_node_that_is_left_alone_sees_that_a_step_was_undone(void **state)
+{
+    (void)state;
+    struct world *world = open_on_time();
+    set_clocks(world, US, DAYS(32));
+    idle(world, 1500);
+    stop_cleanly(world, US * NODES_EACH + 1);
+    idle(world, 4000);
+    assert_int_equal(reported_s(world, EU, US), 32 * HR_S_PER_DAY);
+
+    set_clocks(world, US, 0);
+    idle(world, 1500);
+    assert_int_equal(reported_s(world, US, US), 0);
+    assert_int_equal(reported_s(world, EU, US), 0);
+    assert_int_equal(hr_ownership_clock_doubt(hr_core_ownership(world->cluster.cores[US * NODES_EACH])).off_ns, 0);
+    close_world(world);
+}
+
 static void a_region_that_starts_wrong_is_reported_and_can_be_corrected(void **state)
 {
     (void)state;
@@ -165,6 +183,7 @@ int main(void)
         cmocka_unit_test(a_step_is_followed_once_half_of_the_others_show_it),
         cmocka_unit_test(a_region_that_is_cut_off_holds_a_step_until_it_hears_the_others),
         cmocka_unit_test(nodes_that_restart_in_turn_keep_holding_a_step),
+        cmocka_unit_test(a_node_that_is_left_alone_sees_that_a_step_was_undone),
         cmocka_unit_test(a_region_that_starts_wrong_is_reported_and_can_be_corrected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
