@@ -20,7 +20,27 @@ static const char one_way[] = "name: one-way\n"
                               "  - {at: 15s, for: 30s, mute: us}\n"
                               "expect: {reserve: 90%, answers: 99%, heals: 30s}\n";
 
-static const char clock_skew[] = "name: clock-skew\n"
+static const char dead_link[] =
+    "name: dead-link\n"
+    "about: the link between two regions of three is down, first both ways and then one way\n"
+    "customers: {count: 10000, rate: 100/m, cap: loose}\n"
+    "load: 300/s\n"
+    "lasts: 60s\n"
+    "faults:\n"
+    "  - {at: 10s, for: 20s, cut: eu us}\n"
+    "  - {at: 35s, for: 20s, cut-one-way: us eu}\n"
+    "expect: {masked: true, answers: 99%, heals: 30s}\n";
+
+static const char clock_skew[] =
+    "name: clock-skew\n"
+    "about: the wall clocks of one region are stepped 32 days ahead, and later 32 days back\n"
+    "lasts: 60s\n"
+    "faults:\n"
+    "  - {at: 20s, for: 15s, step-wall: us 32d}\n"
+    "  - {at: 40s, for: 15s, step-wall: us -32d}\n"
+    "expect: {masked: true, reserve: 90%, answers: 99%, heals: 30s}\n";
+
+static const char clock_step[] = "name: clock-step\n"
                                  "about: the wall clock of one node is stepped both ways, by 5 s and then by an hour\n"
                                  "lasts: 60s\n"
                                  "faults:\n"
@@ -210,7 +230,9 @@ static const char bad_links[] =
 const struct hr_scenario_text hr_scenarios[] = {
     TEXT("partition", partition),
     TEXT("one-way", one_way),
+    TEXT("dead-link", dead_link),
     TEXT("clock-skew", clock_skew),
+    TEXT("clock-step", clock_step),
     TEXT("clock-jump", clock_jump),
     TEXT("kill-owner", kill_owner),
     TEXT("standstill", standstill),

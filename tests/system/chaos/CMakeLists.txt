@@ -23,11 +23,21 @@ foreach(part Simulated Real Docs.test_the_manual Docs.test_the_man_page_and_the_
   add_test(NAME chaos/own_limits_${name}
            COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_own_limits.py"
                    "$<TARGET_FILE_DIR:headroom-chaos>" ${part})
-  set_tests_properties(chaos/own_limits_${name} PROPERTIES LABELS "chaos;slow" TIMEOUT 300)
+  set_tests_properties(chaos/own_limits_${name} PROPERTIES LABELS "chaos;slow" TIMEOUT 450)
 endforeach()
 
-# Many customers against a central limiter, and a starved region, at full length.
-foreach(scenario customers customers-strict customers-crash starvation)
+# A dead link and a region's wrong clocks, where they are not masked. The manual has the runs that pass.
+foreach(part Shapes Released)
+  string(TOLOWER "${part}" name)
+  add_test(NAME chaos/masked_${name}
+           COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_masked.py"
+                   "$<TARGET_FILE_DIR:headroom-chaos>" ${part})
+  set_tests_properties(chaos/masked_${name} PROPERTIES LABELS "chaos;slow" TIMEOUT 300)
+endforeach()
+set_tests_properties(chaos/masked_released PROPERTIES FIXTURES_REQUIRED released_0.3.0)
+
+# Many customers against a central limiter, a starved region, and masked faults, at full length.
+foreach(scenario customers customers-strict customers-crash starvation dead-link clock-skew)
   add_test(NAME chaos/${scenario} COMMAND headroom-chaos run ${scenario})
   set_tests_properties(chaos/${scenario} PROPERTIES LABELS long TIMEOUT 300)
 endforeach()
