@@ -3,16 +3,6 @@
 
 #define LEAVE_STALL_NS (10 * HR_NS_PER_S)
 
-struct hr_wall hr_core_wall(const struct hr_core *core, struct hr_now now)
-{
-    return hr_limiter_wall(core->limiter, now);
-}
-
-struct hr_wall hr_core_expiry_time(const struct hr_core *core, struct hr_now now)
-{
-    return hr_limiter_awaits_wall(core->limiter) ? (struct hr_wall){0} : hr_core_wall(core, now);
-}
-
 static hr_ns region_deadline(const struct hr_core *core)
 {
     if (core->is_alone) { /* it has only its marks to commit */
