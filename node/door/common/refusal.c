@@ -1,12 +1,16 @@
 #include "node/door/common/common.h"
 
-/* A region's share is spent also when the whole cap is, so wants_share alone does not tell. */
-static bool has_units_elsewhere(const struct hr_response_row *row)
+/* The longest wait that a denial names for a loan from another region, doubled by the greatest jitter. */
+#define LOAN_MS_MAX 10000
+
+/* A region's share is spent also when the whole cap is, so wants_share alone does not tell. Nor do units elsewhere,
+ * which may be too few for the cost: the wait is then the limit's own. */
+static bool awaits_loan(const struct hr_response_row *row)
 {
-    return row->wants_share && row->remaining > row->region_remaining;
+    return row->wants_share && row->remaining > row->region_remaining && row->retry_after_ms <= LOAN_MS_MAX;
 }
 
-/* A payment ends no penalty, and none is due while other regions hold a part of the cap. */
+/* A payment ends no penalty, and none is due while other regions can lend enough of the cap. */
 static bool would_payment_help(const struct hr_response_decision *decision)
 {
     if (hr_span_equal(decision->reason, HR_SPAN("block")) || hr_span_equal(decision->reason, HR_SPAN("challenge"))) {
@@ -14,7 +18,7 @@ static bool would_payment_help(const struct hr_response_decision *decision)
     }
     for (uint32_t i = 0; i < decision->row_count; i++) {
         if (hr_span_equal(decision->rows[i].name, decision->decided_by)) {
-            return !has_units_elsewhere(&decision->rows[i]);
+            return !awaits_loan(&decision->rows[i]);
         }
     }
     return true;

@@ -1,6 +1,7 @@
 """api.refusals at real nodes. tests/interop/test_refusals.py has the gateways.
 
     python3 test_refusals.py BUILD"""
+import json
 import os
 import pathlib
 import re
@@ -147,14 +148,21 @@ class Degraded(unittest.TestCase):
 
 class StrictCap(unittest.TestCase):
     def test_payment_is_asked_for_when_all_regions_have_spent_it(self):
+        self.spend(20, cost=1)
+
+    def test_and_when_the_rest_in_all_regions_is_less_than_the_cost(self):
+        self.spend(100, cost=40)
+
+    def spend(self, amount, cost):
         def ask(node):
-            status = envoy_nodes.fetch(node, "GET", "/v1/auth", headers={"X-Api-Key": "k"})[0]
+            status, _, body = envoy_nodes.fetch(node, "GET", "/v1/auth", headers={"X-Api-Key": "k"})
             statuses.append(status)
-            self.assertTrue(status != 402 or statuses.count(200) == 20, statuses)
+            self.assertTrue(status != 429 or json.loads(body)["retry_after_ms"] <= 5000, f"no loan is due: {body}")
+            self.assertTrue(status != 402 or statuses.count(200) == amount // cost, statuses)
             return status
 
         folder, statuses = self.enterContext(tempfile.TemporaryDirectory()), []
-        limits = "limits: [{name: credits, key: [api_key], quota: 20/year, scope: global}]\n"
+        limits = f"limits: [{{name: credits, key: [api_key], quota: {amount}/year, cost: {cost}, scope: global}}]\n"
         world = self.enterContext(cluster.Cluster(BUILD, folder, limits, size=2, deadline="2s"))
         for node, region in zip(world.nodes, ("eu", "us")):
             node.write(region=region)

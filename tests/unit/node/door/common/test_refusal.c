@@ -57,7 +57,7 @@ static void the_decider_chooses_unless_the_answer_would_mislead(void **state)
     static const struct {
         const char *decided_by, *reason;
         bool allowed, degraded, wants_share;
-        uint32_t elsewhere, status;
+        uint32_t elsewhere, retry_after_ms, status;
     } rows[] = {
         {"paid", "", .status = 402},
         {"paid", "rule", .status = 402},
@@ -69,7 +69,9 @@ static void the_decider_chooses_unless_the_answer_would_mislead(void **state)
         {"fast", "", .degraded = true, .status = 0},
         {"paid", "block", .status = 0},
         {"paid", "challenge", .status = 0},
-        {"paid", "", .wants_share = true, .elsewhere = 1, .status = 0},
+        {"paid", "", .wants_share = true, .elsewhere = 1, .retry_after_ms = 500, .status = 0},
+        {"paid", "", .wants_share = true, .elsewhere = 1, .retry_after_ms = 10000, .status = 0},
+        {"paid", "", .wants_share = true, .elsewhere = 1, .retry_after_ms = 60000, .status = 402},
         {"paid", "", .wants_share = true, .status = 402},
         {"fast", "block", .status = 429},
         {"fast", "", .wants_share = true, .elsewhere = 1, .status = 429},
@@ -86,6 +88,7 @@ static void the_decider_chooses_unless_the_answer_would_mislead(void **state)
             .rows = {{.name = HR_SPAN("other"), .wants_share = true, .remaining = 1},
                      {.name = hr_span_of(rows[i].decided_by),
                       .wants_share = rows[i].wants_share,
+                      .retry_after_ms = rows[i].retry_after_ms,
                       .region_remaining = 2,
                       .remaining = 2 + rows[i].elsewhere}},
         };
