@@ -3,6 +3,7 @@ import asyncio
 import contextlib
 import json
 import socket
+import tempfile
 import unittest.mock
 
 from django_site import SiteCase  # First, since it configures Django.
@@ -18,11 +19,12 @@ import headroom.django
 import headroom.fastapi
 import headroom.flask
 import headroom.wsgi
+import regions
 import starlette.responses
 import werkzeug.test
 from django.urls import path
 from rest_framework.decorators import api_view
-from support import PATIENT, LossyRelay, new_key
+from support import BUILD, PATIENT, LossyRelay, address, cluster, new_key, until
 
 LIMITS = """limits:
   - {name: credits, key: api_key, quota: 1/year}
@@ -193,14 +195,34 @@ class Flask(Shared, Case):
             self.assertEqual(self.refused(target, handlers=handlers, on_refusal=self.pay)[0], 402)
             self.assertEqual(self.refused(target, handlers=handlers, on_refusal=lambda _: None)[2], b"the handler's")
 
-    def test_the_guide_s_example(self):
+    def app_of_the_guide(self, nodes):
         app = flask.Flask(__name__)
         app.get("/")(lambda: "served")
-        self.example("docs/guides/clients.md", "on_refusal", app=app, nodes=self.address,
+        self.example("docs/guides/clients.md", "on_refusal", app=app, nodes=nodes,
                      Limiter=lambda *given, **options: headroom.flask.Limiter(*given, **options, **PATIENT))
+        return app
+
+    def test_the_guide_s_example(self):
+        app = self.app_of_the_guide(self.address)
         responses = [app.test_client().get("/", headers={"X-Api-Key": self.key}) for _ in range(2)]
         self.assertEqual([one.status_code for one in responses], [200, 402])
         self.assertEqual(responses[1].json, {"error": "out_of_credits"})
+
+    def test_the_guide_s_example_asks_for_no_payment_while_a_region_borrows(self):
+        def ask():
+            statuses.append(app.test_client().get("/", headers={"X-Api-Key": self.key}).status_code)
+            return statuses[-1]
+
+        limits = "limits: [{name: credits, key: api_key, quota: 100/year, cost: 60, scope: global}]"
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        world = self.enterContext(regions.World(BUILD, folder, limits, ("eu", "us"), size=1))
+        cluster.start_all([region.nodes[0] for region in world.regions.values()])
+        for region in world.regions.values():
+            region.settle()
+        app, statuses = self.app_of_the_guide(address(world.regions["eu"].nodes[0])), []
+        until("a request is served", lambda: ask() == 200)
+        self.assertEqual(set(statuses), {429, 200})
+        until("payment is asked for", lambda: ask() == 402)
 
 
 class Asgi(Shared, Case):
