@@ -92,7 +92,11 @@ def read_clock(account: Account) -> float:
 
 def read_usage(accounts: list[Account]) -> dict[str, Any]:
     keys = io.StringIO()
-    csv.writer(keys, quoting=csv.QUOTE_ALL).writerows([[KEY], *([account.customer] for account in accounts)])
+    writer = csv.writer(keys, quoting=csv.QUOTE_ALL)
+    writer.writerow([KEY])
+    for account in accounts:
+        escape = "'" if account.customer.startswith("'") else ""  # `usage` removes one, as spreadsheets do
+        writer.writerow([escape + account.customer])
     lines = headroom("usage", "--keys", "-", "--limits", LIMIT, "--previous", "--json", text=keys.getvalue())
     return {row["attributes"].get(KEY): row for row in map(json.loads, filter(None, lines.split("\n")))}
 
@@ -201,6 +205,12 @@ def settle(database: sqlite3.Connection, customer: str, month: str, used: int) -
     publish(database, customer)
 
 
+def name(text: str) -> str:
+    if not text:
+        raise ValueError(text)
+    return text
+
+
 def count(text: str) -> int:
     if not 0 <= int(text) < 10**15:
         raise ValueError(text)
@@ -216,9 +226,9 @@ def main() -> None:
     parser.add_argument("database")
     commands = parser.add_subparsers(dest="command", required=True)
     buying = commands.add_parser("buy", help="add credits, once for each id of a payment")
-    buying.add_argument("customer")
+    buying.add_argument("customer", type=name)
     buying.add_argument("credits", type=count)
-    buying.add_argument("payment")
+    buying.add_argument("payment", type=name)
     closing = commands.add_parser("close", help="take what last month used beyond the allowance from the credits")
     closing.add_argument("--accept", choices=["exact", "brief"], default="exact", help="as for `headroom usage`")
     settling = commands.add_parser("settle", help="close one customer's month with a figure from your own records")

@@ -112,6 +112,18 @@ class Allowance(case.Case):
             self.assertEqual(job.returncode, 0, output)
         self.expect(acme=1240, light=1500, new=1070, idle=1000, **{odd: 1000})
 
+    def test_each_key_is_closed_with_its_own_usage(self):
+        self.start()
+        orgs = ["acme", "Acme", " acme", "007", "'007", "''007", "'s-Hertogenbosch", "=1", "a;b", "org", "total"]
+        for number, org in enumerate(orgs):
+            self.ledger("buy", org, 500, number)
+            self.spend(org, 1000 + number)
+        for customer, payment in ("", "an unset variable"), ("acme", ""):
+            self.assertIn("invalid name", self.ledger("buy", customer, 500, payment, status=2))
+        self.go_to(2)
+        self.ledger("close")
+        self.expect(**{org: 1500 - number for number, org in enumerate(orgs)})
+
     def test_a_crash_at_any_call_is_mended_by_a_repeat(self):
         self.start()
         stand_in = pathlib.Path(self.folder, "bin/headroom")
