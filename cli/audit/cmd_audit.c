@@ -66,7 +66,7 @@ int hr_cmd_audit(int argc, char **argv)
         {"denied", NULL, "only denials, with those that a shadow limit would have made", .flag = &denied},
         {"admitted", NULL, "only admissions", .flag = &admitted},
         {"changes", NULL, "only changes by administrators, and reloads", .flag = &changes},
-        {"warnings", NULL, "only threshold entries: keys that have reached a level of warn_at", .flag = &thresholds},
+        {"warnings", NULL, "only threshold entries: keys at a level of warn_at or warn_left", .flag = &thresholds},
         {"follow", NULL, "go on printing new entries, also those of a node that was away", .flag = &request.follows},
         {"last", "N", "only the newest N entries", .number = &request.last, .min = 1, .max = UINT32_MAX},
         {"this-node", NULL, "ask only the node of --node", .choice = &request.reach, .chosen = HR_AUDIT_NODE},

@@ -120,5 +120,5 @@ export function renderKeyLists(activity) {
         [["Quota"], ["Used"]],
         (one) => [one.limit,
             meter(fullness(one), "would-deny", `${whole(one.used ?? 0)} of ${whole(one.amount ?? 0)}`)],
-        "that were seen at 80% of a quota, or at its `warn_at`,");
+        "that were seen at 80% of a quota, or at its `warn_at` or `warn_left`,");
 }
