@@ -132,7 +132,7 @@ static bool load_shared(const struct hr_init_plan *plan, struct hr_doc **ret_sha
     }
     bool has_keys = false, is_comment = false;
     for (int c; !has_keys && (c = fgetc(file)) != EOF;) {
-        is_comment = c == '#' || (is_comment && c != '\n');
+        is_comment = c == '#' || (is_comment && c != '\n' && c != '\r');
         has_keys = c == ':' && !is_comment;
     }
     (void)fclose(file);

@@ -193,10 +193,10 @@ class Files(made_cluster.Case):
 
     def test_adding_takes_the_regions_of_the_shared_node_file(self):
         self.prints("init", "prod", "eu=a")
-        self.write("prod/shared/node.yaml", "regions: {eu: {weight: 3}}")
+        self.write("prod/shared/node.yaml", "# for all\rregions: {eu: {weight: 3}}")
         line = "regions: {eu: {weight: 3}, us: {weight: 0}}\n"
         self.assertIn(line, self.prints("init", "prod", "--add", "us=b"))
-        self.fails(2, 'regions must have this node\'s own region, "us" (prod/shared/node.yaml:1:10)',
+        self.fails(2, 'regions must have this node\'s own region, "us" (prod/shared/node.yaml:2:10)',
                    "init", "prod", "--add", "us=c")
         self.write("prod/shared/node.yaml", line.replace("}}", "}, ap: {weight: 0}}"))
         self.prints("init", "prod", "--add", "us=c", "ap=d")
