@@ -6,8 +6,8 @@ install(CODE "set(source [[${PROJECT_SOURCE_DIR}]])
               cmake_path(ABSOLUTE_PATH destination BASE_DIRECTORY \"\${CMAKE_INSTALL_PREFIX}\")")
 install(SCRIPT "${CMAKE_CURRENT_LIST_DIR}/install_manual.cmake")
 # These are read by programs, so they are not with the manual, which small systems leave out.
-install(DIRECTORY deploy/gateways deploy/monitoring deploy/sample DESTINATION "${CMAKE_INSTALL_DATADIR}/headroom"
-        PATTERN README.md EXCLUDE)
+install(DIRECTORY deploy/ansible deploy/gateways deploy/monitoring deploy/sample
+        DESTINATION "${CMAKE_INSTALL_DATADIR}/headroom" PATTERN README.md EXCLUDE PATTERN __pycache__ EXCLUDE)
 install(FILES "${PROJECT_SOURCE_DIR}/deploy/systemd/headroomd.service" DESTINATION lib/systemd/system)
 install(FILES "${PROJECT_SOURCE_DIR}/deploy/systemd/headroom.conf" DESTINATION lib/sysusers.d)
 
@@ -24,6 +24,7 @@ else()
   set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 endif()
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "passwd, tzdata")
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS ansible-core)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA postinst prerm postrm triggers)
 list(TRANSFORM CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA PREPEND "${PROJECT_SOURCE_DIR}/deploy/debian/")
 set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS # whatever the builder's umask

@@ -17,11 +17,12 @@ headroom_scripts(interop interop)
 get_directory_property(others TESTS)
 list(REMOVE_ITEM others interop/c_package interop/go_client interop/node_client interop/python_client)
 list(REMOVE_ITEM others interop/java_client interop/demo interop/install interop/packaging interop/scripts)
-list(REMOVE_ITEM others interop/java_web interop/paid_api)
+list(REMOVE_ITEM others interop/java_web interop/paid_api interop/playbook_folder)
 headroom_label(slow ${others})
-headroom_label(long interop/from_source interop/image interop/old_tools interop/release) # each compiles the programs
+# Each of these compiles the programs.
+headroom_label(long interop/from_source interop/image interop/old_tools interop/playbook interop/release)
 if(HEADROOM_SANITIZE) # such a build is not for packaging
-  set_tests_properties(interop/install PROPERTIES DISABLED ON)
+  set_tests_properties(interop/install interop/playbook PROPERTIES DISABLED ON)
 endif()
 
 # add_cases(NAME SUBJECT case...): some cases of test_SUBJECT.py as the test interop/NAME.

@@ -11,7 +11,7 @@ import programs
 
 SUITE = "bookworm"
 COMMAND_S_MAX = 600
-ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root"}
+ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8"}
 NSPAWN = ["systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--link-journal=no", "--timezone=off"]
 
 
@@ -109,10 +109,18 @@ class Machine:
         containers.cluster.until(f"{self.name} has started systemd", self.init)
         self.run("systemctl is-system-running --wait", status=None)
 
+    def command(self, script):
+        return ["nsenter", f"--target={self.init()}", "--mount", "--uts", "--ipc", "--net", "--pid", "--root",
+                "sh", "-ec", f"cd\n{script}"]
+
     def run(self, script, status=0):
         """Runs a shell script as root, in /root."""
-        return run(["nsenter", f"--target={self.init()}", "--mount", "--uts", "--ipc", "--net", "--pid", "--root",
-                    "sh", "-ec", f"cd\n{script}"], status, env=ENVIRONMENT)
+        return run(self.command(script), status, env=ENVIRONMENT)
+
+    def start(self, script):
+        """The same in the background, with pipes for its input and output."""
+        return subprocess.Popen(self.command(script), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                stderr=subprocess.STDOUT, text=True, env=ENVIRONMENT)
 
     def stop(self):
         """Ends all its processes at once."""

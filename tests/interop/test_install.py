@@ -1,82 +1,24 @@
 """The commands of docs/operate/install.md, as printed, on seven Debian machines with systemd and SSH (machines.py).
-Only the name of the preset is replaced, by that of BUILD.
+Only the name of the preset is replaced, by that of BUILD. test_playbook.py runs the two sections that are left.
 
     python3 test_install.py BUILD"""
 import json
 import pathlib
-import re
 import shutil
 import sys
-import tempfile
 import unittest
 
-import containers
+import install_guide
 import machines
 import notices
 from containers import cluster
+from install_guide import NODES, ROOT
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-BUILD = pathlib.Path(sys.argv[1]).resolve()
-NODES = {f"{region}-{i}": f"10.0.{number}.{i}" for number, region in ((1, "eu"), (2, "us")) for i in (1, 2, 3)}
 QUOTA = "  - {name: spent, key: [user], algorithm: token_bucket, rate: 10/365d}"
 
 
-class Guide:
-    """Hands out the guide's blocks of commands, and notes which are left."""
-
-    def __init__(self):
-        sections = re.split(r"^## ", (ROOT / "docs/operate/install.md").read_text(), flags=re.MULTILINE)
-        self.left = {section.split("\n")[0]: "".join(blocks) for section in sections
-                     if (blocks := re.findall(r"^```sh\n(.*?)^```", section, re.DOTALL | re.MULTILINE))}
-
-    def take(self, heading):
-        return self.left.pop(heading)
-
-
-def prepare_root(bare, package, folder):
-    """Adds what the guide presumes, and a local mirror of what the package needs: the machines have no route out."""
-    root = machines.copy_of(bare, folder)
-    shutil.copy(package, root / "tmp/headroom.deb")
-    machines.run_in(root, """
-        apt-get update
-        apt-get install -y --no-install-recommends --download-only /tmp/headroom.deb
-        mkdir /mirror
-        mv /var/cache/apt/archives/*.deb /mirror
-        apt-get install -y --no-install-recommends systemd openssh-server curl
-        rm -r /tmp/headroom.deb /var/lib/apt/lists/*
-        echo 'deb [trusted=yes] file:/mirror ./' >/etc/apt/sources.list
-        : >/etc/machine-id
-        cd && mkdir -p .ssh && cd .ssh
-        ssh-keygen -q -t ed25519 -N '' -f id_ed25519
-        cp id_ed25519.pub authorized_keys
-        echo "10.0.* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >known_hosts
-        echo 'KexAlgorithms curve25519-sha256' >config""")
-    machines.run(["sh", "-c", "dpkg-scanpackages . >Packages"], cwd=root / "mirror")
-    return root
-
-
-class Install(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.guide = Guide()
-        machines.enter_mount_namespace()
-        build = cls.guide.take("Build the package").replace("--preset release", f"--preset {BUILD.name}")
-        machines.run(["flock", f"{BUILD}.lock", "sh", "-ec", build], cwd=ROOT)  # CI's other steps build here too
-        [cls.package] = BUILD.glob("headroom_*.deb")
-        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        machines.run(["mount", "-n", "-t", "tmpfs", "machines", cls.folder])
-        cls.addClassCleanup(machines.run, ["umount", "-n", "--lazy", cls.folder])
-        bare = machines.bare_root(BUILD)
-        cls.root = prepare_root(bare, cls.package, cls.folder / "prepared")
-        cls.without_systemd = machines.copy_of(bare, cls.folder / "bare")
-        shutil.copytree(cls.root / "mirror", cls.without_systemd / "mirror")
-        shutil.copy(cls.root / "etc/apt/sources.list", cls.without_systemd / "etc/apt")
-        containers.enter_namespaces()
-
-    def boot(self, name, address):
-        machine = machines.Machine(machines.copy_of(self.root, self.folder / name), name, address)
-        self.addCleanup(machine.stop)
-        return machine
+class Install(install_guide.Case):
+    build = pathlib.Path(sys.argv[1]).resolve()
 
     def test_the_package_has_no_dead_link(self):
         files = self.folder / "unpacked"
@@ -92,8 +34,11 @@ class Install(unittest.TestCase):
         notices.check(self, self.folder / "notices/usr")
 
     def test_the_package_needs_no_systemd(self):
-        shutil.copy(self.package, self.without_systemd / "tmp/headroom.deb")
-        printed = machines.run_in(self.without_systemd, """
+        root = machines.copy_of(self.bare, self.folder / "bare")
+        shutil.copytree(self.root / "mirror", root / "mirror")
+        shutil.copy(self.root / "etc/apt/sources.list", root / "etc/apt")
+        shutil.copy(self.package, root / "tmp/headroom.deb")
+        printed = machines.run_in(root, """
             test ! -e /bin/systemd-sysusers
             apt-get update && apt-get install -y /tmp/headroom.deb
             test ! -e /bin/systemd-sysusers
@@ -105,15 +50,9 @@ class Install(unittest.TestCase):
         self.assertRegex(printed, r"uid=\d{3}\(headroom\) gid=\d{3}\(headroom\) .*\nlimits.yaml\nnode.yaml\n$")
 
     def test_the_guide(self):
-        workstation = self.boot("workstation", "10.0.0.1")
-        nodes = {name: self.boot(name, address) for name, address in NODES.items()}
-        for machine in workstation, *nodes.values():
-            machine.wait_until_booted()
-        (workstation.root / "root/build/release").mkdir(parents=True)
-        shutil.copy(self.package, workstation.root / "root/build/release")
-        workstation.run("apt-get update")
+        workstation, nodes = self.boot_cluster(NODES)
         workstation.run(self.guide.take("Write the cluster's files"))
-        workstation.run(self.guide.take("Start the nodes"))
+        workstation.run(self.guide.take("Run the playbook"))
         for name, node in nodes.items():
             cluster.until(f"{name} is healthy and knows all", lambda name=name, node=node: (
                 node.run("headroom status").startswith(f"{name} is healthy") and
@@ -121,7 +60,7 @@ class Install(unittest.TestCase):
         self.check_cluster(workstation, nodes)
         self.check_service(nodes["eu-2"])
         self.check_trial_and_removal(workstation)
-        self.assertEqual(self.guide.left, {})
+        self.assertEqual(list(self.guide.left), ["Use the folder of an earlier release", "Without Ansible"])
 
     def check_cluster(self, workstation, nodes):
         printed = workstation.run(self.guide.take("Check the cluster"))

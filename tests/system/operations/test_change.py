@@ -49,7 +49,8 @@ class Cluster(deployment.Case):
             cluster.until(f"{node.name} has {name} at {quota}", lambda node=node: quota_of(node, name) == quota)
 
     def test_a_new_shard_by_is_refused_by_a_restart_too(self):
-        diff, install, reload, undo = runbook.blocks("limits", "Change the limits file")
+        diff, install, reload = runbook.blocks("limits", "Change it by hand")
+        _, undo = runbook.blocks("rollback", "Roll back")
         check, go_back = runbook.blocks("limits", "When a node refuses the file")
         where, people = self.start()
         with people.load():
