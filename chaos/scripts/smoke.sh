@@ -707,6 +707,10 @@ printf '%s\n' "9331 23136 stop eu" "10478 27691 step-wall eu 171203790" >"$folde
 sim --seed 275352591763414 --regions 2 --nodes 2 --lasts 50s --rps 50 --keys 100 --flush 10ms --route 100 \
     --clocks right --start 2026-05-31T23:59:38Z --limits chaos/defects/across.yaml --schedule "$folder/schedule"
 
+# `region recover` on a survivor whose disk fails kept the lost nodes in the map, and so gained no majority.
+printf '%s\n' "10s 35s wipe-majority eu" "10500 15s disk-fail eu" >"$folder/schedule"
+sim --seed 2 --regions 1 --nodes 3 --rps 20 --keys 10 --lasts 55s --schedule "$folder/schedule"
+
 # A dead link, and one region's clocks a day ahead.
 for name in link step; do
     sim --seed 1 --regions 3 --nodes 2 --lasts 50s --keys 100 --limits chaos/defects/across.yaml \

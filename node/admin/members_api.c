@@ -131,6 +131,7 @@ static void refuse_recovery(const struct hr_core *first, struct hr_core_recovery
         [HR_FORCE_NO_STORE] = "this node has no counters of its region: ask one that has kept its store",
         [HR_FORCE_TOO_EARLY] = "this node is stopping, or still looking for the others: try again in 5 s",
         [HR_FORCE_EXHAUSTED] = "the partition map has no room for another recovery: restore a backup of this store",
+        [HR_FORCE_STORE_FAILS] = "a surviving node cannot write to its store: repair its disk, or stop it",
     };
     struct hr_problem problem;
     if (recovery.verdict == HR_FORCE_MEMBER_LIVE) {

@@ -267,9 +267,11 @@ static enum hr_force_verdict judge_force(const struct hr_ownership *ownership, h
         return HR_FORCE_HAS_MAJORITY;
     }
     bool is_early = view->is_leaving || now - view->started_at < HR_OWNERSHIP_SEEKS_NS;
+    bool has_failing_store = hr_save_marks_state(&ownership->changes) == HR_STORE_FAILING;
     for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
         if (hr_peer_is_in_contact(peer, now)) {
             is_early |= !hr_view_is_shared(view, peer);
+            has_failing_store |= peer->store == HR_STORE_FAILING;
         } else if (hr_member_is_live(hr_view_member(view, peer))) {
             *ret_member = peer->member;
             return HR_FORCE_MEMBER_LIVE;
@@ -278,6 +280,9 @@ static enum hr_force_verdict judge_force(const struct hr_ownership *ownership, h
     if (hr_map_era(view->map.version) >= HR_MAP_ERAS_MAX ||
         (view->self == HR_NODE_NONE && view->map.count == HR_REGION_NODES_MAX)) {
         return HR_FORCE_EXHAUSTED;
+    }
+    if (has_failing_store) {
+        return HR_FORCE_STORE_FAILS;
     }
     return is_early ? HR_FORCE_TOO_EARLY : HR_FORCE_OK;
 }
