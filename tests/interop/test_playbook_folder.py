@@ -3,12 +3,15 @@
     python3 test_playbook_folder.py BUILD"""
 import contextlib
 import dataclasses
+import json
 import os
 import pathlib
+import random
 import shutil
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "deploy/ansible/collections"))
@@ -44,6 +47,7 @@ class Folder(Case):
 
     def test_a_folder_without_shared_gives_each_node_its_own_files(self):
         shutil.rmtree("prod/shared")
+        shutil.rmtree("prod/.originals")
         self.put("nodes/eu-1/limits.yaml", "limits: []")
         self.assertEqual(self.check().sources["limits.yaml"], "prod/nodes/eu-1/limits.yaml")
 
@@ -99,6 +103,13 @@ class Folder(Case):
         os.remove("prod/nodes/us-1/tokens")
         self.assertEqual(self.check().sources["tokens"], "prod/shared/tokens")
 
+    def test_a_missing_shared_file_does_not_bring_back_the_first_one(self):
+        for name in "tokens", "limits.yaml":
+            os.rename(f"prod/shared/{name}", f"prod/shared/{name}.old")
+            self.refuses(f"prod/shared/{name} is missing")
+            os.remove(f"prod/.originals/{name}")
+            self.assertEqual(self.check().sources[name], f"prod/nodes/eu-1/{name}")
+
     def test_the_admin_token_must_stay(self):
         self.put("shared/tokens", pathlib.Path("prod/shared/tokens").read_text().replace("admin ", "read "))
         self.refuses("prod/nodes/eu-1/client/token is no admin token")
@@ -137,6 +148,14 @@ class Plan(Case):
             self.plan()
         self.assertTrue(self.plan(is_ready=False).restarts_counts)
 
+    def test_an_empty_data_folder_restarts_counts_that_no_other_node_takes_over(self):
+        self.put("shared/node.yaml", "node: {data: /var/lib/headroom/new}")
+        self.assertFalse(self.plan(has_store=False).restarts_counts)
+        self.assertTrue(self.plan(has_store=False, is_ready=False).restarts_counts)
+        self.assertFalse(self.plan(is_ready=False).restarts_counts, "the store was moved")
+        only_node = dataclasses.replace(self.check(), peers={"eu-1": "a:7400"})
+        self.assertTrue(plan.make_plan(only_node, dataclasses.replace(self.machine, has_store=False)).restarts_counts)
+
     def test_another_nodes_machine_is_refused(self):
         with self.assertRaisesRegex(Failure, "The machine has the node eu-2"):
             self.plan(node_file=node_file.dump({"node": {"name": "eu-2"}}))
@@ -144,6 +163,68 @@ class Plan(Case):
     def test_a_new_machine_needs_a_package(self):
         with self.assertRaisesRegex(Failure, "Copy its package"):
             self.plan(version="", node_file="", is_ready=False, has_store=False)
+
+
+class Limits(unittest.TestCase):
+    """The machine's module compares a limits file with a running node's, in the Python that has Ansible."""
+
+    COMPARE = """
+import json, pathlib, sys
+from ansible_collections.headroom.cluster.plugins.modules import node
+node.ETC = pathlib.Path("prod/nodes/eu-1")
+job = node.Job("eu-1", "eu", {"eu-1": ""}, "data", "limits.yaml", "tokens", [], 1, **json.loads(sys.argv[1]))
+try:
+    print(json.dumps(node.compare_limits(job, pathlib.Path("new"))))
+except node.Failure as failure:
+    print(json.dumps({"refusal": str(failure)}))
+"""
+    OLD = "limits:\n- {name: plan, key: [api_key], quota: 9/day, overrides: [{when: {api_key: key-1}, scale: 200%}]}\n"
+
+    def setUp(self):
+        self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
+        host = "127.{}.{}.1:17400".format(*random.SystemRandom().sample(range(1, 255), 2))
+        subprocess.run(["headroom", "init", "prod", f"eu={host}", "--data", "data"], check=True,
+                       stdout=subprocess.DEVNULL)
+        pathlib.Path("prod/nodes/eu-1/limits.yaml").write_text(self.OLD)
+        os.mkdir("new")
+        node = subprocess.Popen(["headroomd", "--config", "prod/nodes/eu-1/node.yaml"])
+        self.addCleanup(node.wait)
+        self.addCleanup(node.kill)
+        end = time.monotonic() + 60
+        while subprocess.run(["headroom", "check", "--profile", "prod/clients/eu/check", "a=b"], capture_output=True,
+                             check=False).returncode != 0:
+            self.assertTrue(node.poll() is None and time.monotonic() < end, "the node does not start")
+            time.sleep(0.2)
+
+    def compare(self, limits, **job):
+        pathlib.Path("new/limits.yaml").write_text(limits)
+        return json.loads(subprocess.check_output(["/usr/bin/python3", "-B", "-c", self.COMPARE, json.dumps(job)],
+                                                  env=os.environ | {"PYTHONPATH": sys.path[0]}))
+
+    def test_the_values_of_conditions_are_not_shown(self):
+        new = self.OLD.replace("key-1", """'a"}key-2'""").replace("9/day", "8/day").replace("200%", "300%")
+        new += "- {name: one, rate: 1/s, when: {api_key: {not: key-3}, b: key-5}}\n- {name: all, quota: 5/day}\n"
+        self.assertEqual(self.compare(new, with_reload=["limits.yaml"])["limits"], [
+            "~ plan: counts carry over (counters on this node: 0)",
+            "    quota: 9/day -> 8/day",
+            '    overrides: [{when: {...}, scale: "200%"}] -> [{when: {...}, scale: "300%"}]',
+            "+ one: added as {name: one, when: {...}, algorithm: token_bucket, rate: 1/s, burst: 1}",
+            "+ all: added as {name: all, algorithm: quota, quota: 5/day}"])
+        new = self.OLD.replace("quota:", "when: {api_key: key-4}, quota:")
+        self.assertIn("    when: (not set) -> {...}", self.compare(new, with_reload=["limits.yaml"])["limits"])
+
+    def test_a_node_does_not_restart_into_limits_that_it_has_not_loaded(self):
+        """An interrupted run leaves such a file behind."""
+        new = self.OLD + "- {name: all, quota: 5/day}\n"
+        self.assertFalse(self.compare(new, action="restart", with_reload=["limits.yaml"])["restarts_counts"])
+        pathlib.Path("prod/nodes/eu-1/limits.yaml").write_text(new)
+        self.assertIn("has not loaded", self.compare(new, action="restart")["refusal"])
+        self.assertEqual(self.compare(new)["reloads_with"], ["eu-1"])
+
+    def test_a_file_that_is_too_large_to_compare_needs_consent_only_if_it_changes(self):
+        large = self.OLD + "# a comment\n" * 100_000
+        self.assertEqual(self.compare(large, action="restart"), {})
+        self.assertTrue(self.compare(large, with_reload=["limits.yaml"])["restarts_counts"])
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@ import dataclasses
 import fcntl
 import json
 import pathlib
+import re
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
@@ -14,6 +15,7 @@ from ..module_utils.etc import ETC, Record
 LOCK = "/run/headroom-playbook.lock"  # a step goes on after its run was interrupted
 SETTLE_S = 10  # for a region that is found unhealthy before anything has changed
 EXIT_COUNTS_RESTART, EXIT_UNREACHABLE = 1, 3
+DIFF_BYTES_MAX = 1_000_000  # `headroom limits diff` takes no larger file, although a node does
 
 Result = dict[str, Any]
 
@@ -94,9 +96,39 @@ def compare_tokens(job: Job, folder: pathlib.Path) -> list[str]:
             for role, name, _ in sorted(tokens)]
 
 
+def hide_conditions(line: str) -> str:
+    """Takes a line of `headroom limits diff`. A condition may name a customer by an API key."""
+    is_condition = line.lstrip().startswith(("when: ", "retry_when: "))
+    shown, depth = "", 0
+    for piece in re.findall(r'"(?:\\.|[^"\\])*"|.', line):  # a quoted text, or one character
+        if piece == "{" and (depth > 0 or is_condition or shown.endswith("when: ")):
+            depth += 1
+        elif piece == "}" and depth > 0:
+            depth -= 1
+            shown += "{...}" if depth == 0 else ""
+        elif depth == 0:
+            shown += piece
+    return shown
+
+
+def require_loaded_limits(job: Job) -> None:
+    """A node that restarts with other limits than its region's is not ready, and the reload would never come."""
+    printed = region.headroom("limits", "diff", ETC / job.limits, "--json", etc=ETC).stdout
+    if printed and json.loads(printed)["changes"]:
+        raise Failure(f"The node must restart, but has not loaded its {job.limits}. First run the playbook without "
+                      "the change that needs the restart, or run: headroom reload --all")
+
+
 def compare_limits(job: Job, folder: pathlib.Path) -> Result:
     """Asks this node what it would do with the new file, or if it is stopped, another of its region."""
     is_stopped, is_edited = job.action in ("start", "resume"), job.limits in job.with_reload
+    if job.action == "restart":
+        require_loaded_limits(job)
+    if (folder / job.limits).stat().st_size > DIFF_BYTES_MAX:
+        if is_edited and has_store(job):
+            return {"limits": ["The file is too large to be compared. Move long lists into files of their own."],
+                    "restarts_counts": True}
+        return {}
     peers = ("--node", ",".join(job.peers.values())) if is_stopped else ()
     profile_in = ETC if (ETC / "client").exists() else folder
     done = region.headroom("limits", "diff", folder / job.limits, *peers, "--json", etc=profile_in)
@@ -114,7 +146,7 @@ def compare_limits(job: Job, folder: pathlib.Path) -> Result:
     has_changes = answer["changes"] or answer["sections"]
     if has_changes or is_edited:
         text = region.headroom("limits", "diff", folder / job.limits, *peers, etc=profile_in).stdout
-        findings["limits"] = text.splitlines()[:-1]  # the last line sums up
+        findings["limits"] = [hide_conditions(line) for line in text.splitlines()[:-1]]  # the last one sums up
     if has_changes:
         members = region.ask("members", *peers, etc=profile_in)["members"]
         findings["reloads_with"] = [member["name"] for member in members

@@ -35,6 +35,7 @@ class Folder:
         if not (path / "nodes").is_dir():
             raise Failure(f"{path} has no folder `nodes`; use the inventory in the folder that `headroom init` wrote")
         self.shared = files_in(path / "shared")
+        self.check_shared()
         shared_file = self.shared.pop(NODE_FILE, None)
         self.shared_settings = node_file.parse(read_text(shared_file), str(shared_file)) if shared_file else {}
         for key in node_file.flatten(self.shared_settings):
@@ -43,6 +44,13 @@ class Folder:
         names = sorted(entry.name for entry in (path / "nodes").iterdir()
                        if entry.is_dir() and not entry.name.startswith("."))
         self.nodes = [self.read_node(name) for name in names]
+
+    def check_shared(self) -> None:
+        """The nodes' copies are as old as the folder, and may have tokens that were revoked since."""
+        for name, original in files_in(self.path / ".originals").items():
+            if name not in self.shared:
+                raise Failure(f"{self.path}/shared/{name} is missing, so the nodes would get their old copies. Put it "
+                              f"back. To give each node its own file, bring those up to date, and delete {original}.")
 
     def read_node(self, name: str) -> Node:
         folder = self.path / "nodes" / name

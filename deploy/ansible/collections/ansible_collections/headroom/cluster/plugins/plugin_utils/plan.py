@@ -79,6 +79,13 @@ def changes_secret(wanted: Wanted, machine: Machine, old: Settings, new: Setting
     return bool(before and after and before != after)
 
 
+def abandons_store(wanted: Wanted, machine: Machine, old: Settings, new: Settings) -> bool:
+    """A running node hands its counters to the others of its region before it starts in an empty folder."""
+    is_moved = bool(old) and node_file.path(old, "node.data") != node_file.path(new, "node.data")
+    hands_over = machine.is_ready and len(wanted.peers) > 1
+    return is_moved and not machine.has_store and not hands_over
+
+
 def check_keys(wanted: Wanted, machine: Machine, old: Settings, new: Settings) -> None:
     """A node reads these only when it starts, and would then be refused by the others."""
     if changes_secret(wanted, machine, old, new):
@@ -111,6 +118,8 @@ def make_plan(wanted: Wanted, machine: Machine) -> Plan:
         plan.settings = node_file.differences(old, new)
     if machine.has_store and changes_secret(wanted, machine, old, new):
         plan.restarts_counts, plan.limits = True, ["The secret changes, so all counts restart."]
+    if abandons_store(wanted, machine, old, new):
+        plan.restarts_counts, plan.limits = True, ["node.data changes to a folder without the node's store."]
 
     if not machine.is_ready:
         plan.action = "resume" if machine.is_restarting else "start"
