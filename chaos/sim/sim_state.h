@@ -198,15 +198,20 @@ struct hr_sim_loose {
 /* A node remembers another's clock for this long (region/ownership/clocks.c), with the time between two looks. */
 #define HR_SIM_CLOCK_REMEMBERED_NS (5 * HR_NS_PER_S)
 
+#define HR_SIM_RECENT_STEPS_MAX 32 /* with more, a region's time counts as lost */
+
 /* Steps of wall clocks. A range includes 0. */
 struct hr_sim_steps {
     struct hr_sim_step_range {
         hr_ns min_ns, max_ns;
-    } all;                                               /* so far */
-    struct hr_sim_step_range followed;                   /* those that some region's time may have followed */
-    struct hr_sim_step_range recent[HR_SIM_REGIONS_MAX]; /* since no clock of the region was remembered as stepped */
-    bool was_alone;    /* only one region ran, so that no other could confirm a step */
-    bool is_time_lost; /* a region could not tell the time, and may follow any step */
+    } all;                             /* so far */
+    struct hr_sim_step_range followed; /* those that some region's time may have followed */
+    struct hr_sim_step_set {
+        uint32_t count;
+        hr_ns ns[HR_SIM_RECENT_STEPS_MAX];
+    } recent[HR_SIM_REGIONS_MAX]; /* since no clock of the region was remembered as stepped */
+    bool was_alone;               /* only one region ran, so that no other could confirm a step */
+    bool is_time_lost;            /* a region could not tell the time, and may follow any step */
 };
 
 struct hr_sim_reboot {

@@ -20,6 +20,33 @@ static bool is_near(const struct hr_sim *sim, struct hr_sim_step_range range, hr
     return step_ns >= range.min_ns - apart_ns && step_ns <= range.max_ns + apart_ns;
 }
 
+/* A region's clocks agree on a time that one of them has shown, never on one in between. */
+static bool may_show(const struct hr_sim *sim, uint32_t region, hr_ns step_ns)
+{
+    const struct hr_sim_step_set *recent = &sim->steps.recent[region];
+    for (uint32_t i = 0; i < recent->count; i++) {
+        if (is_near(sim, (struct hr_sim_step_range){recent->ns[i], recent->ns[i]}, step_ns)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void remember_step(struct hr_sim_steps *steps, uint32_t region, hr_ns step_ns)
+{
+    struct hr_sim_step_set *recent = &steps->recent[region];
+    for (uint32_t i = 0; i < recent->count; i++) {
+        if (recent->ns[i] == step_ns) {
+            return;
+        }
+    }
+    if (recent->count < HR_SIM_RECENT_STEPS_MAX) {
+        recent->ns[recent->count++] = step_ns;
+    } else {
+        steps->is_time_lost = true;
+    }
+}
+
 static struct hr_sim_member *first_of(const struct hr_sim *sim, uint32_t region)
 {
     return sim->members + (size_t)region * sim->options->shape.nodes;
@@ -34,11 +61,11 @@ static uint32_t note_steps(struct hr_sim *sim, uint32_t region)
             member->stepped_until = sim->at + HR_SIM_CLOCK_REMEMBERED_NS;
         }
         stepped += sim->at < member->stepped_until;
-        widen(&sim->steps.recent[region], member->stepped_ns);
+        remember_step(&sim->steps, region, member->stepped_ns);
         widen(&sim->steps.all, member->stepped_ns);
     }
     if (stepped == 0) {
-        sim->steps.recent[region] = (struct hr_sim_step_range){0};
+        sim->steps.recent[region].count = 0;
     }
     return stepped;
 }
@@ -78,7 +105,7 @@ static void weigh_step(struct hr_sim *sim, uint32_t region, hr_ns step_ns)
         return;
     }
     for (uint32_t other = 0; other < sim->options->shape.regions; other++) {
-        steps->is_time_lost |= other != region && is_near(sim, steps->recent[other], step_ns);
+        steps->is_time_lost |= other != region && may_show(sim, other, step_ns);
     }
 }
 
@@ -90,10 +117,8 @@ static void weigh_region(struct hr_sim *sim, uint32_t region, uint32_t stepped)
     if (starts_wrong || (has_majority && steps->was_alone)) {
         steps->is_time_lost = true;
     } else if (has_majority) {
-        weigh_step(sim, region, steps->recent[region].min_ns);
-        weigh_step(sim, region, steps->recent[region].max_ns);
-        for (const struct hr_sim_member *member = first_of(sim, region); member < first_of(sim, region + 1); member++) {
-            weigh_step(sim, region, member->stepped_ns);
+        for (uint32_t i = 0; i < steps->recent[region].count; i++) {
+            weigh_step(sim, region, steps->recent[region].ns[i]);
         }
     }
 }

@@ -147,6 +147,15 @@ class Simulated(Case):
             self.fails("--start must be a date, or a time such as 2026-01-31T23:59:30Z, from 2000 to 2079 "
                        "(see headroom-chaos sim --help)", f"sim --start {start}")
 
+    def test_steps_of_two_regions_are_judged_by_the_true_time_unless_they_show_the_same_time(self):
+        self.write("l.yaml", "limits: [{name: q, key: k, quota: 20/month, scope: global, cap: loose}]\n")
+        for step, is_judged in (("9m", True), ("35d", False)):
+            with self.subTest(step=step):
+                self.write("s.txt", f"6s 4s step-wall us 35d\n7s 3s step-wall eu {step}\n")
+                run = self.result(f"sim --limits l.yaml {SMALL} --schedule s.txt")
+                usage = next(row for row in run["invariants"] if row["name"] == "usage-exact")
+                self.assertEqual(usage["checked"] > 0, is_judged)
+
     def test_faults_of_whole_regions_come_with_a_start_and_can_be_repeated(self):
         self.write("l.yaml", PER_KEY)
         run = self.result("sim --limits l.yaml --lasts 20s --faults whole-regions")
