@@ -83,6 +83,12 @@ static struct hr_now true_time(const struct hr_counted *counted, hr_ns at)
     return (struct hr_now){.steady = counted->start.ns + at, .wall = {counted->start.ns + at}};
 }
 
+/* By how much a region's time may differ from the true time, as far as the limit depends on it. */
+static hr_ns clock_error_of(const struct hr_counted *counted, const struct hr_limit *limit)
+{
+    return CLOCK_ERROR_NS + (hr_follows_wall_clock(limit) ? counted->config.excuses.small_step : 0);
+}
+
 /* From the sending of a request until it counts for all answers that arrive. Both may take HR_COUNTED_ANSWER_NS. */
 static hr_ns lag_of(const struct hr_counted *counted, enum stage stage)
 {
@@ -121,7 +127,7 @@ static void judge(struct hr_counted *counted, const struct claim *claim)
 {
     const struct hr_limit *limit = limit_of(counted, claim->counter);
     const struct hr_now now =
-        true_time(counted, claim->at + CLOCK_ERROR_NS + (is_loose_bucket(limit) ? DRAINED_NS : 0));
+        true_time(counted, claim->at + clock_error_of(counted, limit) + (is_loose_bucket(limit) ? DRAINED_NS : 0));
     uint64_t left = UINT64_MAX;
     for (enum stage stage = AT_ONCE; stage < STAGE_COUNT; stage++) {
         if (!has_stage(limit, stage)) {
@@ -150,8 +156,9 @@ static bool has_ended(const struct hr_model *model, const struct hr_rule *rule, 
 
 static void charge_model(struct hr_counted *counted, const struct claim *claim, hr_ns sent, struct hr_model *model)
 {
-    const struct hr_rule rule = rule_of(limit_of(counted, claim->counter));
-    const struct hr_now at = true_time(counted, sent - CLOCK_ERROR_NS);
+    const struct hr_limit *limit = limit_of(counted, claim->counter);
+    const struct hr_rule rule = rule_of(limit);
+    const struct hr_now at = true_time(counted, sent - clock_error_of(counted, limit));
     if (!has_ended(model, &rule, at)) {
         hr_model_advance(model, &rule, at);
         counted->result->skipped += hr_model_charge(model, &rule, claim->units, at, (struct hr_id128){0, 0}) != HR_OK;

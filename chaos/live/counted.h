@@ -30,12 +30,18 @@
 struct hr_excuses {
     bool has_split;     /* some regions cannot reach each other, not even through a third */
     bool has_lone_step; /* the clocks of the only region are stepped */
+    hr_ns small_step;   /* the largest step of a region's clocks that is too small to be held */
 };
+
+/* True if its periods begin by the region's time. */
+static inline bool hr_follows_wall_clock(const struct hr_limit *limit)
+{
+    return limit->rule.algorithm == HR_QUOTA || (hr_limit_is_strict(limit) && limit->rule.algorithm == HR_FIXED_WINDOW);
+}
 
 static inline bool hr_is_excused(struct hr_excuses excuses, const struct hr_limit *limit)
 {
-    return (excuses.has_split && hr_limit_is_loose(limit)) ||
-           (excuses.has_lone_step && limit->rule.algorithm == HR_QUOTA);
+    return (excuses.has_split && hr_limit_is_loose(limit)) || (excuses.has_lone_step && hr_follows_wall_clock(limit));
 }
 
 /* True if the check has a model of this limit. */

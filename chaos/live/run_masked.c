@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "chaos/check/check.h"
 #include "chaos/live/run.h"
 #include "cli/client/client.h"
@@ -47,10 +48,14 @@ static struct hr_excuses find_excuses(const struct hr_run *run)
     uint32_t regions = run->local.plan.region_count;
     for (uint32_t i = 0; i < run->strike_count; i++) {
         const struct hr_strike_plan *strike = &run->strikes[i];
+        const struct hr_fault_plan *fault = &run->scenario.faults[strike->fault];
         is_in_force[strike->fault] = !strike->is_over;
         const struct hr_local_cuts cuts = hr_run_cuts(&run->scenario, is_in_force);
         excuses.has_split |= hr_run_is_split(&cuts, regions);
-        excuses.has_lone_step |= regions == 1 && steps_region(&run->scenario.faults[strike->fault]);
+        excuses.has_lone_step |= regions == 1 && steps_region(fault);
+        if (fault->is_of_region && !steps_region(fault)) {
+            excuses.small_step = hr_max(excuses.small_step, (hr_ns)llabs(fault->wall_ms) * HR_NS_PER_MS);
+        }
     }
     return excuses;
 }
@@ -265,10 +270,10 @@ static bool is_loose(const struct hr_limit_comparison *comparison, const struct 
     return hr_limit_is_loose(limit);
 }
 
-static bool is_quota(const struct hr_limit_comparison *comparison, const struct hr_limit *limit)
+static bool follows_wall_clock(const struct hr_limit_comparison *comparison, const struct hr_limit *limit)
 {
     (void)comparison;
-    return limit->rule.algorithm == HR_QUOTA;
+    return hr_follows_wall_clock(limit);
 }
 
 static bool is_uncovered(const struct hr_limit_comparison *comparison, const struct hr_limit *limit)
@@ -279,19 +284,19 @@ static bool is_uncovered(const struct hr_limit_comparison *comparison, const str
 /* Says so if the faults cannot affect any of the limits. */
 static void add_idle_faults(const struct hr_run *run, struct hr_findings *findings)
 {
-    bool has_cut = false, has_step = false, has_global = false, has_quota = false;
+    bool has_cut = false, has_step = false, has_global = false, uses_wall_clock = false;
     for (uint32_t i = 0; i < run->scenario.fault_count; i++) {
         has_cut |= hr_deed_is_cut(run->scenario.faults[i].deed);
         has_step |= run->scenario.faults[i].wall_ms != 0;
     }
     for (uint32_t i = 0; i < run->limits->limit_count; i++) {
         has_global |= run->limits->limits[i].scope == HR_SCOPE_GLOBAL;
-        has_quota |= run->limits->limits[i].rule.algorithm == HR_QUOTA;
+        uses_wall_clock |= hr_follows_wall_clock(&run->limits->limits[i]);
     }
     if (has_cut && !has_global) {
         hr_notes_add(&findings->gaps, "no limit is global, so none uses the links between regions");
     }
-    if (has_step && !has_quota) {
+    if (has_step && !uses_wall_clock) {
         hr_notes_add(&findings->gaps, "no limit is a quota, so none depends on the date");
     }
 }
@@ -306,7 +311,8 @@ void hr_run_masked_add_gaps(const struct hr_run *run, struct hr_findings *findin
     }
     if (masked->excuses.has_lone_step) {
         hr_notes_add(&findings->gaps, "there is no other region to show that the clocks are wrong");
-        hr_findings_add_limits(findings, run->limits, is_quota, "not judged, since they follow the step then");
+        hr_findings_add_limits(findings, run->limits, follows_wall_clock,
+                               "not judged, since they follow the step then");
     }
     hr_findings_add_limits(findings, run->limits, is_uncovered, "compared, but not covered by the check counted");
     hr_findings_add_count(findings, masked->counted.skipped, "answers too slow or degraded for the check counted");

@@ -303,11 +303,12 @@ static void check_comparison(struct hr_run *run)
 static void check_counted(struct hr_run *run)
 {
     const struct hr_counted_result *result = &run->masked.counted;
-    struct hr_run_check *check = add_check(run, "counted", result->misses == 0);
+    struct hr_run_check *check = add_check(run, "counted", result->misses == 0 && result->judged > 0);
     (void)snprintf(check->bound, sizeof(check->bound), "no region misses usage");
     (void)snprintf(check->measured, sizeof(check->measured), "%llu in %llu answers", (unsigned long long)result->misses,
                    (unsigned long long)result->judged);
-    (void)snprintf(check->example, sizeof(check->example), "%s", result->example);
+    (void)snprintf(check->example, sizeof(check->example), "%s",
+                   result->judged > 0 ? result->example : "every answer was too slow or degraded");
 }
 
 static bool has_honest_customers(const struct hr_run *run)
@@ -340,10 +341,10 @@ static void check_reported(struct hr_run *run)
     }
 }
 
-/* A check that had nothing to judge is left out. */
+/* A check that applies to no limit or fault is left out. */
 static void check_masked(struct hr_run *run)
 {
-    if (run->masked.counted.judged > 0) {
+    if (run->masked.counted.judged + run->masked.counted.skipped > 0) {
         check_counted(run);
     }
     if (has_honest_customers(run)) {

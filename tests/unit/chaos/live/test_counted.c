@@ -211,8 +211,12 @@ static void a_fault_that_cannot_be_masked_excuses_only_the_limits_that_it_affect
         struct hr_excuses excuses;
         bool is_judged;
     } rows[] = {
-        {"quota: 5/month" LOOSE, {.has_split = true}, false}, {"quota: 5/month" STRICT, {.has_split = true}, true},
-        {"quota: 5/month", {.has_split = true}, true},        {"quota: 5/month", {.has_lone_step = true}, false},
+        {"quota: 5/month" LOOSE, {.has_split = true}, false},
+        {"quota: 5/month" STRICT, {.has_split = true}, true},
+        {"rate: 5/7h, algorithm: fixed_window" STRICT, {.has_lone_step = true}, false},
+        {"rate: 5/7h, algorithm: fixed_window", {.has_lone_step = true}, true},
+        {"quota: 5/month", {.has_split = true}, true},
+        {"quota: 5/month", {.has_lone_step = true}, false},
         {"rate: 5/h", {.has_lone_step = true}, true},
     };
     (void)state;
@@ -222,6 +226,22 @@ static void a_fault_that_cannot_be_masked_excuses_only_the_limits_that_it_affect
         note((struct reply){US, .at_ms = 10000});
         assert_int_equal(result.misses, rows[i].is_judged);
         assert_int_equal(result.judged, rows[i].is_judged ? 7 : 0);
+    }
+}
+
+/* A region follows a step of up to 10 s at once. */
+static void a_small_step_may_end_a_period_early_by_its_size(void **state)
+{
+    static const char *const kinds[] = {"quota: 5/hour" STRICT, "rate: 5/h, algorithm: fixed_window" STRICT};
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        for (hr_ns early_ms = 4000; early_ms <= 6000; early_ms += 2000) {
+            begin_with(kinds[i], (struct hr_excuses){.small_step = 5 * HR_NS_PER_S});
+            admit((struct reply){EU, .at_ms = 10000}, 5);
+            admit((struct reply){US, .at_ms = 3600000 - early_ms}, 1);
+            note((struct reply){US, .at_ms = 3610000});
+            assert_int_equal(result.misses, early_ms > 5000);
+        }
     }
 }
 
@@ -238,6 +258,7 @@ int main(void)
         cmocka_unit_test(a_loose_bucket_may_burst_everywhere_but_not_keep_twice_its_rate),
         cmocka_unit_test(slow_and_degraded_answers_are_skipped_and_counted),
         cmocka_unit_test(a_fault_that_cannot_be_masked_excuses_only_the_limits_that_it_affects),
+        cmocka_unit_test(a_small_step_may_end_a_period_early_by_its_size),
     };
     return cmocka_run_group_tests(tests, NULL, tear_down);
 }

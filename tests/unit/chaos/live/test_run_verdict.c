@@ -92,6 +92,9 @@ static void a_masked_fault_denies_no_honest_customer_and_is_reported(void **stat
     run.masked.counted.misses = run.masked.honest_denials = run.masked.reported = 1;
     assert_false(judge("counted")->is_held || judge("denied_under_85")->is_held || judge("reported")->is_held);
 
+    run.masked = (struct hr_run_masked){.counted.skipped = 9}; /* as when a fallback admits everything */
+    assert_false(judge("counted")->is_held);
+
     run.masked = (struct hr_run_masked){.excuses.has_split = true}; /* nothing to judge is no pass */
     hr_run_judge(&run);
     assert_int_equal(run.check_count, checks - 3);
