@@ -33,22 +33,16 @@ static const char dead_link[] =
 
 static const char clock_skew[] =
     "name: clock-skew\n"
-    "about: the wall clocks of one region are stepped 32 days ahead, and later 32 days back\n"
+    "about: the wall clock of one node is stepped both ways by 5 s and an hour, then its whole region by 32 days\n"
     "lasts: 60s\n"
     "faults:\n"
-    "  - {at: 20s, for: 15s, step-wall: us 32d}\n"
-    "  - {at: 40s, for: 15s, step-wall: us -32d}\n"
+    "  - {at: 6s, for: 4s, clock: {node: us-owner, wall: 5s}}\n"
+    "  - {at: 11s, for: 4s, clock: {node: us-owner, wall: -5s}}\n"
+    "  - {at: 16s, for: 4s, clock: {node: us-owner, wall: 1h}}\n"
+    "  - {at: 21s, for: 4s, clock: {node: us-owner, wall: -1h}}\n"
+    "  - {at: 27s, for: 13s, step-wall: us 32d}\n"
+    "  - {at: 43s, for: 13s, step-wall: us -32d}\n"
     "expect: {masked: true, reserve: 90%, answers: 99%, heals: 30s}\n";
-
-static const char clock_step[] = "name: clock-step\n"
-                                 "about: the wall clock of one node is stepped both ways, by 5 s and then by an hour\n"
-                                 "lasts: 60s\n"
-                                 "faults:\n"
-                                 "  - {at: 6s, for: 8s, clock: {node: us-owner, wall: 5s}}\n"
-                                 "  - {at: 18s, for: 8s, clock: {node: us-owner, wall: -5s}}\n"
-                                 "  - {at: 30s, for: 8s, clock: {node: us-owner, wall: 1h}}\n"
-                                 "  - {at: 42s, for: 8s, clock: {node: us-owner, wall: -1h}}\n"
-                                 "expect: {reserve: 90%, answers: 99%, heals: 30s}\n";
 
 static const char clock_jump[] = "name: clock-jump\n"
                                  "about: the monotonic clock jumps 5 s ahead on one node, and back\n"
@@ -232,7 +226,6 @@ const struct hr_scenario_text hr_scenarios[] = {
     TEXT("one-way", one_way),
     TEXT("dead-link", dead_link),
     TEXT("clock-skew", clock_skew),
-    TEXT("clock-step", clock_step),
     TEXT("clock-jump", clock_jump),
     TEXT("kill-owner", kill_owner),
     TEXT("standstill", standstill),

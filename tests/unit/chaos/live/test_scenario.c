@@ -44,6 +44,24 @@ static void those_that_come_with_the_program_are_good_and_named_as_listed(void *
     }
 }
 
+/* Scripts that were written for release 0.3.0 run it for these four steps. */
+static void clock_skew_steps_one_node_before_its_region(void **state)
+{
+    static const int64_t steps_ms[] = {5000, -5000, 3600000, -3600000};
+    const struct hr_scenario_text *text = hr_scenarios;
+    (void)state;
+    while (strcmp(text->name, "clock-skew") != 0) {
+        text++;
+        assert_true(text < hr_scenarios + hr_scenario_count);
+    }
+    must_parse(text->text.at);
+    for (uint32_t i = 0; i < 4; i++) {
+        assert_string_equal(scenario.faults[i].subject, "us-owner");
+        assert_int_equal(scenario.faults[i].wall_ms, steps_ms[i]);
+    }
+    assert_true(scenario.faults[4].is_of_region);
+}
+
 static void a_text_is_read_in_full(void **state)
 {
     (void)state;
@@ -321,6 +339,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(those_that_come_with_the_program_are_good_and_named_as_listed),
+        cmocka_unit_test(clock_skew_steps_one_node_before_its_region),
         cmocka_unit_test(a_text_is_read_in_full),
         cmocka_unit_test(what_befalls_a_region_befalls_each_of_its_nodes),
         cmocka_unit_test(a_cut_takes_a_region_or_a_pair_and_a_direction),
