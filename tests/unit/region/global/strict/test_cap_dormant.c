@@ -6,10 +6,28 @@
 #include <cmocka.h>
 
 #include "region/global/strict/keeper/cap_keeper_state.h"
+#include "tests/lib/limiter_fixture.h"
 
 #define NOW_S INT64_C(1700000000)
 
 static struct hr_cap_keeper keeper;
+static struct fixture fixture;
+
+/* The keeper reads the region's time from its first limiter. */
+static int open_limiter(void **state)
+{
+    (void)state;
+    fixture_open_ample(&fixture);
+    keeper.config.limiters = &fixture.limiter;
+    return 0;
+}
+
+static int close_limiter(void **state)
+{
+    (void)state;
+    fixture_close(&fixture);
+    return 0;
+}
 
 static bool has_ended(int64_t label, int64_t at_s)
 {
@@ -61,5 +79,5 @@ int main(void)
         cmocka_unit_test(a_long_fixed_window_lasts_until_it_ends),
         cmocka_unit_test(entries_give_way_when_the_ledger_is_nearly_full),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, open_limiter, close_limiter);
 }
