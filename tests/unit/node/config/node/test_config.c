@@ -101,7 +101,7 @@ static void every_key_is_read(void **state)
 /* A host of so many digits. */
 static bool parse_host(int bytes, int number, struct hr_node_config *ret_config)
 {
-    char text[400];
+    char text[512];
     struct hr_problem problem;
     (void)snprintf(text, sizeof(text), "node: {name: a, region: a, data: d, host: '%0*d'}", bytes, number);
     return hr_node_config_parse(hr_span_of(text), "f", ret_config, &problem);
