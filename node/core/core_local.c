@@ -125,16 +125,15 @@ static void finish(struct hr_core *core, const struct hr_request_id *id, const s
  * those wait instead of failing. */
 static void refuse_or_keep(struct hr_core *core, const struct hr_local_job *local, struct hr_now now)
 {
-    static const char why[] = "too many multi-node requests are in flight";
     const struct hr_touches *touches = local->coordinator.touches;
     bool falls_back = local->coordinator.unanswered.members[0] != 0;
     for (uint32_t i = 0; i < touches->count; i++) {
         falls_back |= hr_core_place_for(core, touches->at[i].counter, now).kind == HR_PLACE_NOBODY;
     }
     if (falls_back) {
-        hr_router_defer(core->router, local->job, why, now);
+        hr_router_defer(core->router, local->job, "too many multi-node requests are in flight", now);
     } else {
-        hr_router_fail(core->router, local->job, HR_CODE_RESOURCE_EXHAUSTED, why);
+        hr_router_shed(core->router, local->job, now.steady);
     }
 }
 

@@ -11,8 +11,18 @@ void hr_buffer_pool_init(struct hr_buffer_pool *pool, uint32_t count, struct hr_
         pool->of_size[i].memory = hr_bump_take(bump, of_size, sizes[i].bytes, 64);
         pool->of_size[i].next = hr_bump_take(bump, (size_t)of_size + 1, sizeof(uint32_t), 64);
         pool->of_size[i].count = of_size;
-        pool->of_size[i].head = pool->of_size[i].fresh = 0;
+        pool->of_size[i].head = pool->of_size[i].fresh = pool->of_size[i].used = 0;
     }
+}
+
+struct hr_buffer_use hr_buffer_pool_use(const struct hr_buffer_pool *pool, size_t bytes)
+{
+    for (uint32_t size = 0; size < HR_BUFFER_SIZES; size++) {
+        if (bytes <= sizes[size].bytes) {
+            return (struct hr_buffer_use){pool->of_size[size].used, pool->of_size[size].count};
+        }
+    }
+    return (struct hr_buffer_use){0, 0};
 }
 
 static uint32_t take(struct hr_buffer_pool *pool, uint32_t size)
@@ -36,6 +46,7 @@ bool hr_buffer_store_pieces(struct hr_buffer_pool *pool, const struct hr_pieces 
     for (uint32_t size = 0; size < HR_BUFFER_SIZES; size++) {
         uint32_t number = bytes <= sizes[size].bytes ? take(pool, size) : 0;
         if (number != 0) {
+            pool->of_size[size].used++;
             *ret_buffer = (struct hr_buffer){number, size, (uint32_t)bytes};
             hr_pieces_copy(text, place_of(pool, *ret_buffer));
             return true;
@@ -60,6 +71,7 @@ void hr_buffer_free(struct hr_buffer_pool *pool, struct hr_buffer *buffer)
     if (buffer->number != 0) {
         pool->of_size[buffer->size].next[buffer->number] = pool->of_size[buffer->size].head;
         pool->of_size[buffer->size].head = buffer->number;
+        pool->of_size[buffer->size].used--;
     }
     *buffer = (struct hr_buffer){0};
 }

@@ -20,7 +20,7 @@ struct hr_buffer_pool {
     struct {
         char *memory;
         uint32_t *next; /* the free list, by buffer number; numbers start at 1 */
-        uint32_t head, fresh, count;
+        uint32_t head, fresh, count, used;
     } of_size[HR_BUFFER_SIZES];
 };
 
@@ -32,6 +32,13 @@ struct hr_buffer {
 };
 
 void hr_buffer_pool_init(struct hr_buffer_pool *pool, uint32_t count, struct hr_bump *bump);
+
+struct hr_buffer_use {
+    uint32_t used, max;
+};
+
+/* Of the smallest buffers that fit so many bytes. All 0 if none does. */
+struct hr_buffer_use hr_buffer_pool_use(const struct hr_buffer_pool *pool, size_t bytes);
 
 /* Copies a string into the pool. False: there is no room, or it is longer than HR_BUFFER_BYTES_MAX. */
 bool hr_buffer_store(struct hr_buffer_pool *pool, struct hr_span bytes, struct hr_buffer *ret_buffer);

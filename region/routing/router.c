@@ -1,4 +1,5 @@
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "region/routing/router_state.h"
 #include "rpc/api/compact.h"
 #include "rpc/api/message.h"
@@ -7,11 +8,24 @@
  * first and miss their deadlines. */
 #define PARTS_TOGETHER 128
 
+/* The window takes at most this fraction of the jobs, which is also what a worker can coordinate at a time. */
+#define WINDOW_PARTS 8
+
 /* --- memory --- */
+
+/* The workers of a standalone node never give up on each other, so only the jobs bound their checks. */
+static uint32_t window_size_max(const struct hr_router_config *config)
+{
+    return config->is_one_process ? config->jobs_max : config->jobs_max / WINDOW_PARTS;
+}
 
 struct hr_router *hr_router_init(const struct hr_router_config *config, struct hr_bump *bump)
 {
-    struct hr_router parts = {.config = *config, .wake_at = INT64_MAX};
+    struct hr_router parts = {.config = *config,
+                              .wake_at = INT64_MAX,
+                              .window = hr_call_window_of(window_size_max(config)),
+                              .window_wake_at = INT64_MAX,
+                              .overloaded_until = INT64_MIN};
     struct hr_router *router = hr_bump_take(bump, 1, sizeof(*router), 64);
     parts.config.deadline_ns = config->deadline_ns > 0 ? config->deadline_ns : HR_CALL_DEADLINE_NS;
     uint32_t gathers_max = config->gathers_max > 0 ? config->gathers_max : HR_ROUTER_GATHERS_MAX;
@@ -24,6 +38,7 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
     hr_earlier_order_init(&parts.order, config->limits_max, bump);
     parts.jobs = hr_bump_take(bump, config->jobs_max, sizeof(struct hr_job), 64);
     hr_slots_init(&parts.slots, config->jobs_max, bump);
+    hr_fair_queue_init(&parts.queue, config->jobs_max, bump);
     parts.gathers = hr_bump_take(bump, gathers_max, sizeof(struct hr_gather), 64);
     parts.ready = parts.gathered = (struct hr_job_list){HR_ROUTER_NONE, HR_ROUTER_NONE};
     for (uint32_t i = 0; i < HR_JOB_LISTS; i++) {
@@ -62,6 +77,9 @@ static bool take_many(struct hr_router *router, const struct hr_asker *asker, st
         return false;
     }
     uint32_t count = router->params.requests.count;
+    if (count > hr_router_room_for_checks(router, 0)) {
+        return false;
+    }
     struct hr_unpacker in = {router->params.requests.values};
     struct hr_span one;
     struct hr_gather *gather = &router->gathers[index];
@@ -80,6 +98,7 @@ static bool take_many(struct hr_router *router, const struct hr_asker *asker, st
             return false;
         }
         job->gather = index;
+        job->needs_window = true;
         if (gather->last == HR_ROUTER_NONE) {
             gather->first = hr_job_index(router, job);
         } else {
@@ -95,25 +114,68 @@ static bool take_many(struct hr_router *router, const struct hr_asker *asker, st
     return true;
 }
 
-bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
-                    const struct hr_decoded_check *known, struct hr_now now)
+/* NULL: there is no room. */
+static struct hr_job *new_job(struct hr_router *router, const struct hr_asker *asker, struct hr_span params)
 {
-    /* If clients filled every node's jobs, all calls would be dropped and the whole region would fall back. */
-    if (now.steady < router->crowded_until && router->slots.count >= router->config.jobs_max / 2) {
-        router->counts.refused++;
-        return false;
-    }
-    if (asker->method == HR_METHOD_CHECK_MANY) {
-        return take_many(router, asker, params, now.steady);
-    }
     const struct hr_pieces text = hr_pieces_of(params);
     struct hr_job *job = hr_job_new(router, asker->method, &text);
+    if (job != NULL) {
+        job->asker = *asker;
+    }
+    return job;
+}
+
+/* A flow may grow only while it is shorter than the room that is left. So the heaviest are refused first, and however
+ * many they are, they leave room for the others. */
+static bool queue_check(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
+                        const struct hr_decoded_check *known, struct hr_now now)
+{
+    const struct hr_fair_keys keys = hr_router_fair_keys(router, asker->method, params, known, now);
+    if (hr_fair_queue_flow_length(&router->queue, &keys) >= hr_router_room_for_checks(router, params.bytes)) {
+        return false;
+    }
+    struct hr_job *job = new_job(router, asker, params);
     if (job == NULL) {
         return false;
     }
-    job->asker = *asker;
+    if (known != NULL) {
+        job->known = *known;
+    }
+    hr_job_queue(router, job, &keys, now.steady);
+    return true;
+}
+
+/* Other methods than checks never queue: they follow admitted requests, and a refused charge or release is lost. */
+static bool take_one(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
+                     const struct hr_decoded_check *known, struct hr_now now)
+{
+    const bool is_check = asker->method == HR_METHOD_CHECK || asker->method == HR_METHOD_THROTTLE;
+    if (is_check && hr_router_room_for_checks(router, params.bytes) == 0) {
+        return false;
+    }
+    if (is_check && !hr_router_may_begin_check(router)) {
+        return queue_check(router, asker, params, known, now);
+    }
+    struct hr_job *job = new_job(router, asker, params);
+    if (job == NULL) {
+        return false;
+    }
+    if (is_check) {
+        hr_job_enter_window(router, job);
+    }
     hr_job_start(router, job, known, now.steady + hr_router_wait_ns(router, known), now);
     return true;
+}
+
+bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
+                    const struct hr_decoded_check *known, struct hr_now now)
+{
+    const bool is_taken = asker->method == HR_METHOD_CHECK_MANY ? take_many(router, asker, params, now.steady)
+                                                                : take_one(router, asker, params, known, now);
+    if (!is_taken) {
+        hr_router_count_overload(router, now.steady);
+    }
+    return is_taken;
 }
 
 /* --- answers to clients --- */
@@ -231,6 +293,7 @@ static hr_ns wake_of(const struct hr_job *job)
 /* Usually nothing is due, because answers come long before their deadlines. */
 void hr_router_tick(struct hr_router *router, struct hr_now now)
 {
+    hr_router_tick_queue(router, now.steady);
     if (now.steady < router->wake_at) {
         return;
     }
@@ -245,20 +308,19 @@ void hr_router_tick(struct hr_router *router, struct hr_now now)
 /* May be early: an answer does not withdraw its job's deadline. */
 hr_ns hr_router_deadline(const struct hr_router *router)
 {
-    return router->slots.count == 0 ? INT64_MAX : router->wake_at;
+    return router->slots.count == 0 ? INT64_MAX : hr_min(router->wake_at, hr_router_queue_deadline(router));
 }
 
 /* --- accessors --- */
 
 bool hr_router_has_ready(const struct hr_router *router)
 {
-    return router->ready.head != HR_ROUTER_NONE;
+    return router->ready.head != HR_ROUTER_NONE || hr_router_may_begin_queued(router);
 }
 
 bool hr_router_has_answer(const struct hr_router *router)
 {
-    return router->ready.head != HR_ROUTER_NONE || router->answered.mask != 0 ||
-           router->gathered.head != HR_ROUTER_NONE;
+    return hr_router_has_ready(router) || router->answered.mask != 0 || router->gathered.head != HR_ROUTER_NONE;
 }
 
 bool hr_router_has_message(const struct hr_router *router)

@@ -16,7 +16,6 @@ struct hr_job *hr_job_new(struct hr_router *router, enum hr_method method, const
     struct hr_buffer kept;
     if (router->slots.count == router->config.jobs_max || hr_pieces_bytes(params) > HR_CALL_PARAMS_BYTES_MAX ||
         !hr_buffer_store_pieces(&router->buffers, params, &kept)) {
-        router->counts.refused++;
         return NULL;
     }
     uint32_t fresh = router->slots.fresh, index = hr_slots_take(&router->slots);
@@ -120,6 +119,30 @@ void hr_router_wake_by(struct hr_router *router, hr_ns at)
 
 /* --- answers --- */
 
+void hr_job_leave_window(struct hr_router *router, struct hr_job *job)
+{
+    if (job->is_in_window) {
+        hr_assert(router->window.used > 0);
+        router->window.used--;
+        job->is_in_window = false;
+    }
+}
+
+/* A result is quick within a quarter of the deadline. One after the deadline was reached without a silent node, and
+ * says nothing about the load. */
+void hr_job_note_result(struct hr_router *router, const struct hr_job *job, hr_ns now)
+{
+    const hr_ns took_ns = now - job->began_at;
+    if (job->first_wait_ns == 0 || took_ns >= job->first_wait_ns) {
+        return;
+    }
+    if (took_ns <= job->first_wait_ns / 4) {
+        hr_call_window_grow(&router->window);
+    } else {
+        hr_call_window_shrink(&router->window);
+    }
+}
+
 void hr_gather_begin_part(struct hr_router *router, struct hr_gather *gather)
 {
     if (gather->coming != HR_ROUTER_NONE) {
@@ -150,6 +173,7 @@ void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const st
 {
     static const struct hr_span no_room = {"RESOURCE_EXHAUSTED: no room for an answer", 41};
     hr_assert(job->state != HR_JOB_ANSWERED && job->state != HR_JOB_OVER);
+    hr_job_leave_window(router, job);
     job->state = HR_JOB_ANSWERED;
     job->verdict = verdict;
     hr_buffer_free(&router->buffers, &job->params);
@@ -225,6 +249,9 @@ void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes,
          hr_is_admission(bytes))) {
         hr_executed_note(hr_journal_executed(hr_holds_journal(router->config.holds)),
                          (struct hr_id128){job->origin, job->origin_id}, HR_EXECUTED, now);
+    }
+    if (!is_fault) {
+        hr_job_note_result(router, job, now);
     }
     hr_job_answer(router, job, bytes, is_fault ? HR_VERDICT_FAULT : HR_VERDICT_RESULT);
 }

@@ -9,15 +9,12 @@
 /* The owner may use this fraction of the time left; the rest is for the answer's trip back. */
 #define OWNER_TIME_PARTS 2
 
-/* For this long after a call found no room, half of the jobs are reserved for calls. */
-#define CROWDED_NS HR_NS_PER_S
-
 /* --- receiving --- */
 
 /* Rejects a call that found no room. Its answer cannot be queued either, so it is sent at once. */
 static void refuse_call(struct hr_router *router, uint64_t origin, uint64_t id)
 {
-    static const struct hr_span no_room = {"RESOURCE_EXHAUSTED: too many requests are under way on this node", 64};
+    const struct hr_span no_room = HR_SPAN("RESOURCE_EXHAUSTED: " HR_OVERLOADED_TEXT);
     const struct hr_wire_answer wire = {id, HR_VERDICT_FAULT};
     struct hr_delta_coding texts; /* router->texts is in use for the calls */
     struct hr_le_writer out = hr_le_writer_of(router->message, sizeof(router->message));
@@ -59,10 +56,9 @@ static void receive_call(struct hr_router *router, uint64_t from, const struct h
     }
     struct hr_job *job = hr_job_new(router, call->method, params);
     if (job == NULL) {
+        hr_router_count_overload(router, now.steady);
         if (router->config.is_one_process) {
             refuse_call(router, origin, call->id);
-        } else {
-            router->crowded_until = now.steady + CROWDED_NS;
         }
         return; /* the origin will decide without this node */
     }
@@ -131,7 +127,11 @@ static void receive_answer(struct hr_router *router, uint64_t from, const struct
 {
     struct hr_job *job = hr_job_find(router, wire->id);
     if (job == NULL || job->state != HR_JOB_ASKING || job->hops > 0) {
+        hr_call_window_shrink(&router->window); /* a live node has missed the deadline */
         return;
+    }
+    if (wire->verdict == HR_VERDICT_RESULT) {
+        hr_job_note_result(router, job, now.steady);
     }
     if (wire->verdict == HR_VERDICT_NOT_NOW || (wire->verdict == HR_VERDICT_FAULT && is_detour(job))) {
         ask_again(router, job, now.steady);

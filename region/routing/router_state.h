@@ -1,6 +1,7 @@
 /* Private state of the router. Each of its files calls only those listed before it:
  *
  *   router_jobs.c      requests from arrival to answer
+ *   router_overload.c  the window and queue of clients' checks
  *   router_anchor.c    where an id is remembered
  *   router_hot.c       hot counters
  *   router_route.c     builds a request's route (route.h), and takes its step
@@ -13,7 +14,9 @@
 #include "limiter/fallback/anchor.h"
 #include "region/commit/recent.h"
 #include "region/routing/buffer_pool.h"
+#include "region/routing/call_window.h"
 #include "region/routing/call_wire.h"
+#include "region/routing/fair_queue.h"
 #include "region/routing/route.h"
 #include "region/routing/router.h"
 #include "rpc/api/params.h"
@@ -25,6 +28,7 @@
 
 enum hr_job_state {
     HR_JOB_FREE,
+    HR_JOB_QUEUED,
     HR_JOB_READY,
     HR_JOB_DEFERRED,
     HR_JOB_LOCAL,
@@ -42,12 +46,15 @@ struct hr_job {
     uint8_t hops; /* how often it was sent to get here; 0: a client's */
     enum hr_call_verdict verdict;
     bool is_out;
+    bool needs_window; /* a part of a check_many that has not had a place in the window yet */
+    bool is_in_window;
     bool is_coordinated;  /* LOCAL: the coordinator has it, and notes its execution */
     bool takes_compact;   /* remote: as in hr_wire_call */
     bool has_looked_back; /* for its id, at its earlier anchor */
     bool was_returned;    /* a call has come back without a decision */
     struct hr_buffer params, answer;
     hr_ns deadline, resume_at, defer_until; /* deadline 0: not started */
+    hr_ns began_at, first_wait_ns;          /* of a client's check: its first deadline is their sum; 0: not begun */
     hr_ns extra_wait_ns;                    /* added to the deadline after a NOT_NOW */
     hr_ns expires_at;                       /* remote: when the origin stops waiting */
     uint64_t origin, origin_id;             /* remote: the origin, and its id for the call */
@@ -100,7 +107,10 @@ struct hr_router {
     struct hr_job_lists answered, out;
     hr_ns wake_at; /* no timer is due before this */
     hr_ns min_deadline_ns;
-    hr_ns crowded_until; /* until then, half of the jobs are reserved for other nodes' calls */
+    struct hr_call_window window;
+    struct hr_fair_queue queue; /* of `jobs` */
+    hr_ns window_wake_at;       /* no place in the window is overdue before this */
+    hr_ns overloaded_until;
     struct hr_earlier_order order;
     hr_ns reordered_until; /* until then, an id may be remembered under the earlier order */
     hr_ns started_by;      /* until an id's ttl after it, the id may be in a store of 0.1.0 */
@@ -140,6 +150,12 @@ void hr_job_append_out(struct hr_router *router, struct hr_job_list *list, struc
 /* Schedules a tick no later than `at`. */
 void hr_router_wake_by(struct hr_router *router, hr_ns at);
 
+/* Frees the job's place in the window, if it has one. */
+void hr_job_leave_window(struct hr_router *router, struct hr_job *job);
+
+/* Sizes the window by how long the job's result has taken. */
+void hr_job_note_result(struct hr_router *router, const struct hr_job *job, hr_ns now);
+
 /* These answer the job's client or origin. */
 void hr_job_answer(struct hr_router *router, struct hr_job *job, struct hr_span bytes, enum hr_call_verdict verdict);
 void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const struct hr_pieces *text,
@@ -155,6 +171,28 @@ void hr_job_give_up_on_target(struct hr_router *router, struct hr_job *job, hr_n
 
 /* Starts the next part of a check_many. Its deadline runs from when it is routed. */
 void hr_gather_begin_part(struct hr_router *router, struct hr_gather *gather);
+
+/* --- router_overload.c --- */
+
+void hr_router_count_overload(struct hr_router *router, hr_ns now);
+
+/* How many more of the clients' checks with params of this size may be accepted. */
+uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params_bytes);
+
+/* True if a new check need not queue. It then takes its place with enter_window, and calls begin_timing once it has a
+ * deadline. */
+bool hr_router_may_begin_check(const struct hr_router *router);
+void hr_job_enter_window(struct hr_router *router, struct hr_job *job);
+void hr_job_begin_timing(struct hr_router *router, struct hr_job *job, hr_ns now);
+
+void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys, hr_ns now);
+
+/* begin_queued makes queued checks ready, while the window has room. */
+bool hr_router_may_begin_queued(const struct hr_router *router);
+void hr_router_begin_queued(struct hr_router *router);
+
+void hr_router_tick_queue(struct hr_router *router, hr_ns now);
+hr_ns hr_router_queue_deadline(const struct hr_router *router);
 
 /* --- router_anchor.c --- */
 
@@ -197,6 +235,10 @@ void hr_job_defer_for_move(struct hr_router *router, struct hr_job *job, hr_ns n
 
 /* Finds the counters that the job charges if it is admitted, into router->touches. False: it is no check, or a peek. */
 bool hr_job_find_charges(struct hr_router *router, const struct hr_job *job, struct hr_now now);
+
+/* The keys by which a check or throttle is queued. `known` may be NULL. */
+struct hr_fair_keys hr_router_fair_keys(struct hr_router *router, enum hr_method method, struct hr_span params,
+                                        const struct hr_decoded_check *known, struct hr_now now);
 
 /* How long to wait for an owner's answer to this request. `known` may be NULL. */
 hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_decoded_check *known);

@@ -1,5 +1,7 @@
 #include "rpc/api/fault.h"
 
+#include <string.h>
+
 static const struct hr_span names[] = {
 #define X(name, text) {#name, sizeof(#name) - 1},
     HR_CODE_LIST(X)
@@ -81,4 +83,11 @@ void hr_fault_set(struct hr_fault *fault, enum hr_code code, const char *words)
 {
     hr_fault_begin(fault, code);
     hr_fault_add(fault, words);
+}
+
+bool hr_fault_is_overload(const struct hr_fault *fault)
+{
+    const struct hr_span detail = HR_SPAN(HR_DETAIL_OVERLOADED);
+    return fault->code == HR_CODE_RESOURCE_EXHAUSTED && fault->bytes >= detail.bytes &&
+           memcmp(fault->text + fault->bytes - detail.bytes, detail.at, detail.bytes) == 0;
 }

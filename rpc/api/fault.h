@@ -35,6 +35,10 @@ enum hr_code {
 /* Detail codes end the message of a fault that clients tell apart from others of its code. They never change. */
 #define HR_DETAIL_IDS_FULL " [IDS_FULL]"
 #define HR_DETAIL_OLDER_NODE " [OLDER_NODE]"
+#define HR_DETAIL_OVERLOADED " [OVERLOADED]"
+
+#define HR_OVERLOADED_TEXT \
+    "the node is overloaded: requests arrive faster than they can be decided" HR_DETAIL_OVERLOADED
 
 #define HR_CODE_COUNT (HR_CODE_INTERNAL + 1)
 #define HR_CODE_BYTES_MAX 20 /* of a name */
@@ -60,6 +64,9 @@ void hr_fault_quote(struct hr_fault *fault, struct hr_span text);    /* the peer
 
 /* Begins with all the words there are. */
 void hr_fault_set(struct hr_fault *fault, enum hr_code code, const char *words);
+
+/* True if the message ends in HR_DETAIL_OVERLOADED. */
+bool hr_fault_is_overload(const struct hr_fault *fault);
 
 static inline struct hr_span hr_fault_text(const struct hr_fault *fault)
 {

@@ -41,6 +41,7 @@ struct sim_node {
 };
 
 struct sim {
+    bool allows_refusals;
     struct hr_rng rng;
     struct hr_now now;
     hr_ns stall_ns;
@@ -386,6 +387,7 @@ static void note_answer(struct sim *sim, const struct hr_asker *asker, struct hr
     request->is_fault = hr_unpack_error(message.error, &fault);
     if (request->is_fault) {
         request->code = fault.code;
+        request->is_overload = hr_fault_is_overload(&fault);
         return;
     }
     struct hr_unpacker in = {message.result};
@@ -478,6 +480,11 @@ static void set_time(struct sim *sim, hr_ns at)
     sim->now = (struct hr_now){at, {at}};
 }
 
+void sim_allow_refusals(struct sim *sim)
+{
+    sim->allows_refusals = true;
+}
+
 void sim_stall_next(struct sim *sim, hr_ns ns)
 {
     sim->stall_ns = ns;
@@ -495,7 +502,11 @@ static uint32_t ask(struct sim *sim, uint32_t node, enum hr_method method, struc
     /* Also what could be decided at once goes this way, for all ways must come to the same. */
     (void)hr_router_is_here(sim->nodes[node].router, method, params, false, sim->now);
     const struct hr_decoded_check *known = prepare(&sim->nodes[node], method, params);
-    assert_true(hr_router_take(sim->nodes[node].router, &asker, params, known, sim->now));
+    if (!hr_router_take(sim->nodes[node].router, &asker, params, known, sim->now)) {
+        assert_true(sim->allows_refusals);
+        request->is_answered = request->is_fault = request->is_overload = true;
+        request->answered_at = sim->now.steady;
+    }
     set_time(sim, sim->now.steady + sim->stall_ns);
     sim->stall_ns = 0;
     turn(&sim->nodes[node]);

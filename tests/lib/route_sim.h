@@ -27,7 +27,7 @@ struct sim_net {
 
 /* What a client asked, and was told. */
 struct sim_request {
-    bool is_asked, is_answered, is_fault;
+    bool is_asked, is_answered, is_fault, is_overload;
     uint32_t answers; /* how often it was answered */
     uint64_t cost;
     uint32_t node;
@@ -57,6 +57,9 @@ void sim_set_workers(struct sim *sim, uint32_t count);
 
 /* The protocol level of all members. It is HR_PROTOCOL_LEVEL_MIN at first. */
 void sim_set_level(struct sim *sim, uint32_t level);
+
+/* A request that the router does not accept fails the test, unless this was called. */
+void sim_allow_refusals(struct sim *sim);
 
 /* Partitions are spread over all nodes at first. */
 void sim_own(struct sim *sim, uint32_t partition, uint32_t node);

@@ -1,0 +1,50 @@
+/* Call window: how many of its clients' checks a worker has in flight at other nodes (docs/internals/adr/0086).
+ *
+ * As in TCP's congestion control, it grows while answers are quick, and shrinks while they are slow. So the checks
+ * in flight are as many as the owners can answer well within the deadline. Only answers count: a dead owner is no
+ * reason to ask the living ones less.
+ *
+ * Thread: the caller's. Pure. */
+#ifndef HR_REGION_ROUTING_CALL_WINDOW_H
+#define HR_REGION_ROUTING_CALL_WINDOW_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/minmax.h"
+
+/* The size changes by a quarter of a check for a quick answer, and by a half for a slow one. In one round trip it
+ * therefore grows by a quarter, or is halved. */
+#define HR_CALL_WINDOW_STEPS 4U
+
+/* Slow answers may also come from a slow network or disk, which asking less does not help. */
+#define HR_CALL_WINDOW_SIZE_MIN 64U
+
+struct hr_call_window {
+    uint32_t used;             /* checks */
+    uint32_t steps, steps_max; /* the size, in HR_CALL_WINDOW_STEPS for each check */
+};
+
+/* It starts at its largest size. */
+static inline struct hr_call_window hr_call_window_of(uint32_t size_max)
+{
+    const uint32_t steps_max = hr_max(size_max, HR_CALL_WINDOW_SIZE_MIN) * HR_CALL_WINDOW_STEPS;
+    return (struct hr_call_window){.steps = steps_max, .steps_max = steps_max};
+}
+
+static inline bool hr_call_window_has_room(const struct hr_call_window *window)
+{
+    return window->used < window->steps / HR_CALL_WINDOW_STEPS;
+}
+
+static inline void hr_call_window_grow(struct hr_call_window *window)
+{
+    window->steps = hr_min(window->steps + 1, window->steps_max);
+}
+
+static inline void hr_call_window_shrink(struct hr_call_window *window)
+{
+    window->steps = hr_max(window->steps - 2, HR_CALL_WINDOW_SIZE_MIN * HR_CALL_WINDOW_STEPS);
+}
+
+#endif

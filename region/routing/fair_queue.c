@@ -1,0 +1,136 @@
+#include "region/routing/fair_queue.h"
+
+#include "base/assert.h"
+
+/* A counter is heavy while this many entries have its hash. Unrelated checks of a full queue give about ten. */
+#define HEAVY_COUNT 64U
+
+void hr_fair_queue_init(struct hr_fair_queue *queue, uint32_t entries_max, struct hr_bump *bump)
+{
+    *queue = (struct hr_fair_queue){0};
+    queue->entries = hr_bump_take(bump, entries_max, sizeof(*queue->entries), 64);
+    queue->flows = hr_bump_take(bump, HR_FAIR_FLOWS, sizeof(*queue->flows), 64);
+    queue->key_counts = hr_bump_take(bump, HR_FAIR_FLOWS, sizeof(*queue->key_counts), 64);
+    queue->turns = hr_bump_take(bump, HR_FAIR_FLOWS, sizeof(*queue->turns), 64);
+}
+
+void hr_fair_keys_add(struct hr_fair_keys *keys, struct hr_id128 counter)
+{
+    if (keys->count < HR_FAIR_KEYS_MAX) {
+        keys->at[keys->count++] = (uint16_t)((counter.lo ^ counter.hi) % HR_FAIR_FLOWS);
+    }
+}
+
+static uint16_t flow_of(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
+{
+    uint32_t all = 0, heavy = 0;
+    bool has_heavy = false;
+    for (uint32_t i = 0; i < keys->count; i++) {
+        all += keys->at[i];
+        if (queue->key_counts[keys->at[i]] >= HEAVY_COUNT) {
+            heavy += keys->at[i];
+            has_heavy = true;
+        }
+    }
+    return (uint16_t)((has_heavy ? heavy : all) % HR_FAIR_FLOWS);
+}
+
+uint32_t hr_fair_queue_flow_length(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
+{
+    return queue->flows[flow_of(queue, keys)].length;
+}
+
+static void give_turn(struct hr_fair_queue *queue, uint16_t flow)
+{
+    hr_assert(queue->turn_count < HR_FAIR_FLOWS && !queue->flows[flow].has_turn);
+    queue->turns[(queue->first_turn + queue->turn_count++) % HR_FAIR_FLOWS] = flow;
+    queue->flows[flow].has_turn = true;
+}
+
+static uint16_t take_turn(struct hr_fair_queue *queue)
+{
+    hr_assert(queue->turn_count > 0);
+    const uint16_t flow = queue->turns[queue->first_turn];
+    queue->first_turn = (queue->first_turn + 1) % HR_FAIR_FLOWS;
+    queue->turn_count--;
+    queue->flows[flow].has_turn = false;
+    return flow;
+}
+
+void hr_fair_queue_push(struct hr_fair_queue *queue, uint32_t index, const struct hr_fair_keys *keys, hr_ns now)
+{
+    struct hr_fair_entry *entry = &queue->entries[index];
+    *entry =
+        (struct hr_fair_entry){.queued_at = now, .older = queue->newest, .flow = flow_of(queue, keys), .keys = *keys};
+    for (uint32_t i = 0; i < keys->count; i++) {
+        queue->key_counts[keys->at[i]]++;
+    }
+
+    if (queue->count++ == 0) {
+        queue->oldest = index;
+    } else {
+        queue->entries[queue->newest].newer = index;
+    }
+    queue->newest = index;
+
+    struct hr_fair_flow *flow = &queue->flows[entry->flow];
+    if (flow->length++ == 0) {
+        flow->head = index;
+    } else {
+        queue->entries[flow->tail].next_in_flow = index;
+    }
+    flow->tail = index;
+    if (!flow->has_turn) {
+        give_turn(queue, entry->flow);
+    }
+}
+
+/* Removes the first entry of a flow. */
+static uint32_t remove_head(struct hr_fair_queue *queue, struct hr_fair_flow *flow)
+{
+    hr_assert(flow->length > 0 && queue->count > 0);
+    const uint32_t index = flow->head;
+    const struct hr_fair_entry *entry = &queue->entries[index];
+    flow->head = entry->next_in_flow;
+    flow->length--;
+    for (uint32_t i = 0; i < entry->keys.count; i++) {
+        queue->key_counts[entry->keys.at[i]]--;
+    }
+
+    queue->count--;
+    if (index == queue->oldest) {
+        queue->oldest = entry->newer;
+    } else if (index == queue->newest) {
+        queue->newest = entry->older;
+    } else {
+        queue->entries[entry->older].newer = entry->newer;
+        queue->entries[entry->newer].older = entry->older;
+    }
+    return index;
+}
+
+uint32_t hr_fair_queue_pop(struct hr_fair_queue *queue)
+{
+    uint16_t flow = take_turn(queue);
+    while (queue->flows[flow].length == 0) {
+        flow = take_turn(queue);
+    }
+    const uint32_t index = remove_head(queue, &queue->flows[flow]);
+    if (queue->flows[flow].length > 0) {
+        give_turn(queue, flow);
+    }
+    return index;
+}
+
+uint32_t hr_fair_queue_pop_oldest(struct hr_fair_queue *queue)
+{
+    struct hr_fair_flow *flow = &queue->flows[queue->entries[queue->oldest].flow];
+    hr_assert(flow->head == queue->oldest);
+    return remove_head(queue, flow);
+}
+
+hr_ns hr_fair_queue_oldest_at(const struct hr_fair_queue *queue)
+{
+    hr_assert(queue->count > 0);
+    return queue->entries[queue->oldest].queued_at;
+}

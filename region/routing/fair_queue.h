@@ -1,0 +1,68 @@
+/* Fair queue: the checks that wait for their turn, served so that a flood delays only itself.
+ *
+ * This is stochastic fair queuing. Checks are hashed to flows by their counters, and the flows are served in turn. A
+ * counter is heavy while many waiting checks touch it. A check with a heavy counter is hashed by those alone, so that
+ * one API key is one flow from however many addresses it comes, and one address whatever keys it makes up.
+ *
+ * Entries are numbered by the caller, from 0 to entries_max - 1.
+ *
+ * Thread: the caller's. Pure. Memory: handed in. Every call is O(1), amortized. */
+#ifndef HR_REGION_ROUTING_FAIR_QUEUE_H
+#define HR_REGION_ROUTING_FAIR_QUEUE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/bump.h"
+#include "base/hash.h"
+#include "base/units.h"
+
+#define HR_FAIR_FLOWS 1024U
+#define HR_FAIR_KEYS_MAX 4U
+
+/* The hashes of a check's first few counters. */
+struct hr_fair_keys {
+    uint16_t count;
+    uint16_t at[HR_FAIR_KEYS_MAX];
+};
+
+struct hr_fair_entry {
+    hr_ns queued_at;
+    uint32_t older, newer; /* in the whole queue */
+    uint32_t next_in_flow;
+    uint16_t flow;
+    struct hr_fair_keys keys;
+};
+
+struct hr_fair_flow {
+    uint32_t head, tail, length;
+    bool has_turn; /* it is in `turns`, and may have become empty there */
+};
+
+struct hr_fair_queue {
+    uint32_t count;
+    uint32_t oldest, newest; /* valid if count > 0 */
+    struct hr_fair_entry *entries;
+    struct hr_fair_flow *flows;
+    uint32_t *key_counts; /* the entries that have each key */
+    uint16_t *turns;      /* a ring of flows, the next to be served first */
+    uint32_t first_turn, turn_count;
+};
+
+/* Takes zero-filled memory from the bump. */
+void hr_fair_queue_init(struct hr_fair_queue *queue, uint32_t entries_max, struct hr_bump *bump);
+
+/* Does nothing if `keys` is full. */
+void hr_fair_keys_add(struct hr_fair_keys *keys, struct hr_id128 counter);
+
+/* How many entries a check with these keys would wait behind in its own flow. */
+uint32_t hr_fair_queue_flow_length(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys);
+
+void hr_fair_queue_push(struct hr_fair_queue *queue, uint32_t index, const struct hr_fair_keys *keys, hr_ns now);
+
+/* These need a queue that is not empty. pop removes the first entry of the flow whose turn it is. */
+uint32_t hr_fair_queue_pop(struct hr_fair_queue *queue);
+uint32_t hr_fair_queue_pop_oldest(struct hr_fair_queue *queue);
+hr_ns hr_fair_queue_oldest_at(const struct hr_fair_queue *queue);
+
+#endif

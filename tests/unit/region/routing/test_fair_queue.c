@@ -1,0 +1,117 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/rng.h"
+#include "region/routing/fair_queue.h"
+
+#define ENTRIES 2048U
+
+static struct hr_fair_queue queue;
+static _Alignas(64) uint8_t memory[256U << 10];
+
+static int open_queue(void **state)
+{
+    (void)state;
+    memset(memory, 0, sizeof(memory));
+    struct hr_bump bump = {.at = memory};
+    hr_fair_queue_init(&queue, ENTRIES, &bump);
+    assert_true(bump.taken <= sizeof(memory));
+    return 0;
+}
+
+/* The keys of a check with one counter, or with two. */
+static struct hr_fair_keys keys_of(uint64_t first, uint64_t second)
+{
+    struct hr_fair_keys keys = {0};
+    hr_fair_keys_add(&keys, (struct hr_id128){.lo = first});
+    if (second != 0) {
+        hr_fair_keys_add(&keys, (struct hr_id128){.lo = second});
+    }
+    return keys;
+}
+
+static void push(uint32_t index, uint64_t first, uint64_t second)
+{
+    const struct hr_fair_keys keys = keys_of(first, second);
+    hr_fair_queue_push(&queue, index, &keys, index);
+}
+
+static void flows_take_turns_and_keep_their_order(void **state)
+{
+    (void)state;
+    static const uint64_t keys[] = {7, 7, 7, 8, 8, 9};
+    static const uint32_t served[] = {0, 3, 5, 1, 4, 2};
+    for (uint32_t i = 0; i < 6; i++) {
+        push(i, keys[i], 0);
+    }
+    for (uint32_t i = 0; i < 6; i++) {
+        assert_int_equal(hr_fair_queue_pop(&queue), served[i]);
+    }
+    assert_int_equal(queue.count, 0);
+}
+
+static void one_key_from_many_addresses_is_one_flow(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 1000; i++) {
+        push(i, 7, 10 + i);
+    }
+    const struct hr_fair_keys next = keys_of(7, 1020), honest = keys_of(8, 9);
+    assert_int_equal(hr_fair_queue_flow_length(&queue, &next), 1000 - 64);
+    assert_in_range(hr_fair_queue_flow_length(&queue, &honest), 0, 1);
+
+    for (uint32_t i = 0; i < 100; i++) { /* the flood's first checks have flows of their own */
+        (void)hr_fair_queue_pop(&queue);
+    }
+    push(1000, 8, 9);
+    (void)hr_fair_queue_pop(&queue);
+    assert_int_equal(hr_fair_queue_pop(&queue), 1000);
+}
+
+/* Pushes, pops and expiries in any order lose no entry, and the oldest is always known. */
+static void every_entry_leaves_once(void **state)
+{
+    (void)state;
+    static hr_ns queued_at[ENTRIES]; /* 0: it is not queued */
+    struct hr_rng rng = {1};
+    for (hr_ns now = 1; now < 30000 || queue.count > 0; now++) {
+        const uint32_t index = (uint32_t)hr_rng_below(&rng, ENTRIES);
+        const uint64_t push_percent = now >= 30000 ? 0 : now % 10000 < 5000 ? 70 : 30;
+        if (queued_at[index] == 0 && hr_rng_chance(&rng, push_percent, 100)) {
+            const struct hr_fair_keys keys = keys_of(hr_rng_below(&rng, 4), hr_rng_below(&rng, 5000));
+            hr_fair_queue_push(&queue, index, &keys, now);
+            queued_at[index] = now;
+        } else if (queue.count > 0 && hr_rng_chance(&rng, 1, 4)) {
+            const hr_ns oldest_at = hr_fair_queue_oldest_at(&queue);
+            for (uint32_t i = 0; i < ENTRIES; i++) {
+                assert_true(queued_at[i] == 0 || queued_at[i] >= oldest_at);
+            }
+            const uint32_t oldest = hr_fair_queue_pop_oldest(&queue);
+            assert_int_equal(queued_at[oldest], oldest_at);
+            queued_at[oldest] = 0;
+        } else if (queue.count > 0) {
+            const uint32_t next = hr_fair_queue_pop(&queue);
+            assert_int_not_equal(queued_at[next], 0);
+            queued_at[next] = 0;
+        }
+    }
+    for (uint32_t i = 0; i < ENTRIES; i++) {
+        assert_int_equal(queued_at[i], 0);
+        assert_int_equal(queue.key_counts[i % HR_FAIR_FLOWS], 0);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(flows_take_turns_and_keep_their_order, open_queue),
+        cmocka_unit_test_setup(one_key_from_many_addresses_is_one_flow, open_queue),
+        cmocka_unit_test_setup(every_entry_leaves_once, open_queue),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

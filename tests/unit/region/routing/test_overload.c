@@ -1,0 +1,184 @@
+/* The window and queue of a router, on a virtual network. Node 0 is asked, and owns nothing. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "region/partition.h"
+#include "tests/lib/limiter_fixture.h"
+#include "tests/lib/route_sim.h"
+
+#define CAPACITY 100000U
+#define WINDOW_MAX 256U /* for the jobs of route_sim.c */
+#define FLOODER "user=flooder"
+
+static const struct sim_net quick = {.delay_min = MS(1), .delay_max = MS(1)};
+
+/* Answers take more than a quarter of the deadline, so the window shrinks to 64: 8,000 checks a second. */
+static const struct sim_net slow = {.delay_min = MS(4), .delay_max = MS(4)};
+
+static struct sim *open_region(struct sim_net net)
+{
+    static const struct hr_span user = {"user", 4};
+    const struct hr_limit limit = {.name = HR_SPAN("hourly"),
+                                   .key = &user,
+                                   .key_count = 1,
+                                   .rule = {.algorithm = HR_QUOTA, .unit = HR_HOUR, .capacity = CAPACITY},
+                                   .durability = HR_MEMORY};
+    struct sim *sim = sim_open(1, 3, &limit, 1, net);
+    for (uint32_t partition = 0; partition < HR_PARTITIONS; partition++) {
+        sim_own(sim, partition, 1 + partition % 2);
+    }
+    sim_allow_refusals(sim);
+    return sim;
+}
+
+static uint32_t check_as(struct sim *sim, uint32_t user)
+{
+    char attributes[32];
+    (void)snprintf(attributes, sizeof(attributes), "user=%u", user);
+    return sim_check(sim, 0, attributes, 1, false);
+}
+
+/* A millisecond of a flood of 20,000 checks a second. */
+static void flood_a_moment(struct sim *sim)
+{
+    for (uint32_t i = 0; i < 20; i++) {
+        (void)sim_check(sim, 0, FLOODER, 1, false);
+    }
+    sim_run(sim, MS(1));
+}
+
+static hr_ns took(const struct sim_request *request)
+{
+    assert_true(request->is_answered);
+    return request->answered_at - request->asked_at;
+}
+
+static bool is_admitted_exactly(const struct sim_request *request)
+{
+    return request->is_answered && !request->is_fault && request->decision.allowed && !request->decision.degraded;
+}
+
+static void a_burst_waits_for_the_window_and_is_decided(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    for (uint32_t i = 0; i < 1500; i++) {
+        (void)check_as(sim, i % 100);
+    }
+    assert_int_equal(hr_router_counts(sim_router(sim, 0)).sent, WINDOW_MAX);
+    sim_run(sim, MS(15)); /* six round trips */
+    for (uint32_t i = 0; i < 1500; i++) {
+        assert_true(is_admitted_exactly(sim_request(sim, i)));
+    }
+    assert_false(hr_router_is_overloaded(sim_router(sim, 0), sim_now(sim).steady));
+    sim_close(sim);
+}
+
+static void a_flood_is_refused_in_time_and_spends_only_what_it_got(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(slow);
+    uint64_t admitted = 0, refused = 0;
+    for (uint32_t ms = 0; ms < 400; ms++) {
+        flood_a_moment(sim);
+    }
+    sim_run(sim, MS(110));
+    for (uint32_t i = 0; i < sim_request_count(sim); i++) {
+        const struct sim_request *request = sim_request(sim, i);
+        assert_true(request->is_overload || is_admitted_exactly(request));
+        assert_in_range(took(request), 0, MS(110));
+        admitted += !request->is_overload;
+        refused += request->is_overload;
+    }
+    assert_in_range(admitted, 3200, 5000);
+    assert_int_equal(CAPACITY - sim_remaining(sim, 0, FLOODER), admitted);
+
+    const struct hr_router *router = sim_router(sim, 0);
+    assert_int_equal(hr_router_counts(router).overloaded, refused);
+    assert_int_equal(hr_router_job_count(router), 0);
+    assert_true(hr_router_is_overloaded(router, sim_now(sim).steady));
+    assert_false(hr_router_is_overloaded(router, sim_now(sim).steady + HR_OVERLOADED_NS));
+    sim_close(sim);
+}
+
+static void other_keys_and_refunds_pass_a_flood(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(slow);
+    static const char *const batch[] = {"user=a", "user=b", "user=c"};
+    uint32_t checks[300];
+    for (uint32_t ms = 0; ms < COUNT(checks); ms++) {
+        flood_a_moment(sim);
+        checks[ms] = check_as(sim, ms % 50);
+    }
+    const uint32_t refund = sim_refund(sim, 0, FLOODER, 1), many = sim_check_many(sim, 0, batch, COUNT(batch));
+    sim_run(sim, MS(30));
+    for (uint32_t i = 0; i < COUNT(checks); i++) {
+        assert_true(is_admitted_exactly(sim_request(sim, checks[i])));
+        assert_in_range(took(sim_request(sim, checks[i])), 0, MS(40));
+    }
+    assert_true(sim_request(sim, refund)->flag);
+    assert_int_equal(took(sim_request(sim, refund)), MS(8));
+    assert_true(sim_request(sim, many)->is_answered);
+    for (uint32_t i = 0; i < COUNT(batch); i++) {
+        assert_int_equal(sim_remaining(sim, 0, batch[i]), CAPACITY - 1);
+    }
+    assert_true(hr_router_counts(sim_router(sim, 0)).overloaded > 0);
+    sim_close(sim);
+}
+
+static void the_window_grows_again_once_answers_are_quick(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(slow);
+    for (uint32_t ms = 0; ms < 100; ms++) {
+        flood_a_moment(sim);
+    }
+    sim_set_net(sim, quick);
+    for (uint32_t ms = 0; ms < 100; ms++) {
+        flood_a_moment(sim);
+    }
+    sim_run(sim, MS(50));
+    const uint64_t sent = hr_router_counts(sim_router(sim, 0)).sent;
+    for (uint32_t i = 0; i < 2 * WINDOW_MAX; i++) {
+        (void)check_as(sim, i % 100);
+    }
+    assert_int_equal(hr_router_counts(sim_router(sim, 0)).sent - sent, WINDOW_MAX);
+    sim_close(sim);
+}
+
+/* 20,000 checks a second go to it: more than the window holds for a whole deadline. */
+static void a_dead_owner_does_not_hold_up_the_others(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    sim_crash(sim, 2);
+    for (uint32_t i = 0; i < 6000; i++) {
+        (void)check_as(sim, i % 100);
+        if (i % 40 == 39) {
+            sim_run(sim, MS(1));
+        }
+    }
+    sim_run(sim, MS(200));
+    for (uint32_t i = 0; i < 6000; i++) {
+        assert_false(sim_request(sim, i)->is_fault);
+        assert_in_range(took(sim_request(sim, i)), 0, MS(50));
+    }
+    sim_close(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_burst_waits_for_the_window_and_is_decided),
+        cmocka_unit_test(a_flood_is_refused_in_time_and_spends_only_what_it_got),
+        cmocka_unit_test(other_keys_and_refunds_pass_a_flood),
+        cmocka_unit_test(the_window_grows_again_once_answers_are_quick),
+        cmocka_unit_test(a_dead_owner_does_not_hold_up_the_others),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
