@@ -49,6 +49,7 @@ nav:
           - operate/runbook/nodes.md
           - operate/runbook/regions.md
           - operate/runbook/memory.md
+          - operate/runbook/overload.md
           - operate/runbook/secrets.md
           - operate/runbook/drift.md
           - operate/runbook/backup.md

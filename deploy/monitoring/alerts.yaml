@@ -153,7 +153,7 @@ groups:
           max by (job, region, kind) (
             (
               headroom_problems{
-                kind!~"stopping|no_majority|store_failing|member_down|region_unreachable|link_down",
+                kind!~"stopping|no_majority|store_failing|overloaded|member_down|region_unreachable|link_down",
                 kind!~"limits_refused|files_refused|memory_short|copies_missing|certificate_expiring|clock_wrong"
               }
               unless on (job, instance, kind) (
@@ -215,6 +215,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no room for the counters of other nodes."
           runbook: docs/operate/troubleshooting.md#memory-is-nearly-full
+      - alert: HeadroomOverloaded
+        expr: rate(headroom_overload_refusals_total[2m]) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded, and refuses requests."
+          runbook: docs/operate/runbook/overload.md#a-node-is-overloaded
       - alert: HeadroomRequestsFailing
         expr: rate(headroom_errors_total{code=~"UNAVAILABLE|RESOURCE_EXHAUSTED|INTERNAL"}[2m]) > 0
         for: 5m

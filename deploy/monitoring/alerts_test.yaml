@@ -663,6 +663,20 @@ tests:
               summary: "The clocks of us are 5m 0s off a region's time."
               runbook: docs/operate/runbook/regions.md#the-clocks-of-a-region-are-wrong
 
+  - name: a node is overloaded for a moment, and then for good
+    interval: 1m
+    input_series:
+      - {series: 'headroom_overload_refusals_total{job="h", instance="a"}', values: '0x2 500x7 1000+1000x10'}
+    alert_rule_test:
+      - {alertname: HeadroomOverloaded, eval_time: 6m, exp_alerts: []}
+      - alertname: HeadroomOverloaded
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: h, instance: a}
+            exp_annotations:
+              summary: "a is overloaded, and refuses requests."
+              runbook: docs/operate/runbook/overload.md#a-node-is-overloaded
+
   - name: a breaker does not close
     interval: 1m
     input_series:

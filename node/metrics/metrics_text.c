@@ -54,6 +54,8 @@ static void put_decisions(struct hr_metrics_writer *writer, const struct hr_metr
     hr_metrics_single(writer, "headroom_degraded_decisions_total",
                       "Decisions made without the final answer of a counter's owner, mostly by on_unavailable.",
                       source->degraded);
+    hr_metrics_single(writer, "headroom_overload_refusals_total", "Requests that were refused for overload.",
+                      source->overload_refusals);
     put_histogram(writer, "headroom_decision_duration_seconds",
                   "How long requests took from their arrival to their answer.", source->decisions);
 }

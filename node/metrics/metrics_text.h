@@ -154,6 +154,7 @@ struct hr_metrics_source {
     struct hr_metrics_tallies methods, errors;
     uint64_t degraded; /* decisions made without asking a counter's owner */
     uint64_t left_out; /* counters and leases from other nodes for which there was no room */
+    uint64_t overload_refusals;
     uint64_t replies_evicted;
     uint64_t log_losses;                /* lines */
     uint64_t audit_written, audit_lost; /* entries */

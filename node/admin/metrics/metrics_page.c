@@ -19,6 +19,7 @@ enum { CLOSED_SLOW, CLOSED_BROKEN, CLOSED_FULL, CLOSED_TLS, CLOSED_EVICTED, CLOS
 
 /* All that the page shows. It points to nothing that a reload frees. */
 struct sample {
+    bool is_overloaded;
     struct hr_metrics_source source;
     struct hr_metrics_limit *limits;
     char (*names)[HR_LIMIT_NAME_BYTES_MAX];
@@ -238,6 +239,7 @@ static void add_worker(struct sample *sample, const struct hr_control *control, 
     struct hr_metrics_source *source = &sample->source;
     struct hr_shard *shard = hr_core_shard(control->cores[worker]);
     const struct hr_holds *holds = hr_core_holds(control->cores[worker]);
+    const struct hr_router *router = hr_core_router(control->cores[worker]);
     struct hr_limiter_usage usage = hr_limiter_usage(hr_shard_limiter(shard));
     uint64_t lag_ns = (uint64_t)(hr_ms_between(hr_shard_oldest_change(shard, now.steady), now.steady) * HR_NS_PER_MS);
     add_use(&source->counters, (struct hr_metrics_use){usage.counters, usage.counters_max});
@@ -246,6 +248,10 @@ static void add_worker(struct sample *sample, const struct hr_control *control, 
     add_use(&source->replies, hr_shard_replies(shard));
     source->replies_evicted += hr_shard_parts(shard).replies->evicted_count;
     source->degraded += holds == NULL ? 0 : hr_holds_counts(holds).degraded;
+    if (router != NULL) {
+        source->overload_refusals += hr_router_counts(router).overloaded;
+        sample->is_overloaded |= hr_router_is_overloaded(router, now.steady);
+    }
     source->store.lag_ns = hr_max(source->store.lag_ns, lag_ns);
     add_hot(&source->hot, hr_core_hot_counts(control->cores[worker]));
     add_limits(sample, control, worker, now);
@@ -274,7 +280,8 @@ static bool read_worker(struct sample *sample, const struct hr_control *control,
 static void read_problems(struct sample *sample, const struct hr_control *control)
 {
     const struct hr_worker_sums sums = {.store_lag_ns = (hr_ns)sample->source.store.lag_ns,
-                                        .memory = hr_memory_shortage_of(sample->pools, &sample->source.memory)};
+                                        .memory = hr_memory_shortage_of(sample->pools, &sample->source.memory),
+                                        .is_overloaded = sample->is_overloaded};
     struct hr_problems problems;
     hr_find_problems(control, &sums, hr_clock_now(control->clock), &problems);
     for (enum hr_problem_kind kind = 0; kind < HR_PROBLEM_KINDS; kind++) {

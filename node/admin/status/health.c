@@ -11,10 +11,22 @@ void hr_find_problems(const struct hr_control *control, const struct hr_worker_s
     hr_check_drift(control, ret_problems);
 }
 
+static bool is_any_overloaded(const struct hr_control *control, hr_ns now)
+{
+    for (uint32_t i = 0; i < control->worker_count; i++) {
+        const struct hr_router *router = hr_core_router(control->cores[i]);
+        if (router != NULL && hr_router_is_overloaded(router, now)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void hr_pack_problems(const struct hr_control *control, struct hr_now now, struct hr_packer *out)
 {
     const struct hr_worker_sums sums = {.store_lag_ns = now.steady - hr_total_oldest_change(control, now.steady),
-                                        .memory = hr_memory_shortage(control, now.steady)};
+                                        .memory = hr_memory_shortage(control, now.steady),
+                                        .is_overloaded = is_any_overloaded(control, now.steady)};
     struct hr_problems problems;
     hr_find_problems(control, &sums, now, &problems);
 

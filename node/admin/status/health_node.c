@@ -90,6 +90,16 @@ static void check_store(const struct hr_control *control, hr_ns lag_ns, struct h
     }
 }
 
+static void check_load(bool is_overloaded, struct hr_problems *problems)
+{
+    if (is_overloaded) {
+        hr_problems_add(problems, HR_PROBLEM_OVERLOADED,
+                        "Look for a flood with: headroom top. If the load is honest, add nodes or workers.",
+                        "It is overloaded: it has refused requests within the last %d s.",
+                        (int)(HR_OVERLOADED_NS / HR_NS_PER_S));
+    }
+}
+
 static void check_files(const struct hr_control *control, struct hr_problems *problems)
 {
     if (control->has_reload_fault) {
@@ -162,6 +172,7 @@ void hr_check_node(const struct hr_control *control, const struct hr_worker_sums
 {
     check_readiness(control, now.steady, problems);
     check_store(control, sums->store_lag_ns, problems);
+    check_load(sums->is_overloaded, problems);
     check_files(control, problems);
     check_memory(control, &sums->memory, problems);
     check_certificates(control, now.wall, problems);

@@ -17,6 +17,7 @@
     X(HR_PROBLEM_STOPPING, "stopping", "nodes.md#restart-the-nodes")                                                   \
     X(HR_PROBLEM_NO_MAJORITY, "no_majority", "disasters.md#disaster-recovery")                                         \
     X(HR_PROBLEM_STORE_FAILING, "store_failing", "nodes.md#a-node-cannot-write-to-its-store")                          \
+    X(HR_PROBLEM_OVERLOADED, "overloaded", "overload.md#a-node-is-overloaded")                                         \
     X(HR_PROBLEM_MEMBER_DOWN, "member_down", "nodes.md#a-node-is-away")                                                \
     X(HR_PROBLEM_MEMBER_SILENT, "member_silent", "nodes.md#a-node-is-away")                                            \
     X(HR_PROBLEM_NO_STANDBY, "no_standby", "disasters.md#a-region-has-no-standby")                                     \
@@ -72,6 +73,7 @@ struct hr_problems {
 struct hr_worker_sums {
     hr_ns store_lag_ns; /* the age of the oldest change that waits for the store */
     struct hr_memory_shortage memory;
+    bool is_overloaded; /* any of them */
 };
 
 /* --- health.c --- */

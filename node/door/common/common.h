@@ -113,12 +113,25 @@ HR_MUST bool hr_json_is_within_bound(struct hr_span body, struct hr_fault *ret_f
 enum hr_fault_kind {
     HR_FAULT_OUTAGE,      /* of nodes, the network or the gateway's own setup: the gateway's policy decides */
     HR_FAULT_BAD_REQUEST, /* the request cannot be checked: refuse it, and waiting does not help */
-    HR_FAULT_FULL,        /* a pool or queue that requests fill has no room: deny it, with the two values below */
+    HR_FAULT_FULL,        /* a pool or queue that requests fill has no room: deny it, as hr_full_denial_of says */
 };
 
-/* Nobody knows when a pool will have room, so the wait only keeps clients from retrying in a tight loop. */
-#define HR_FULL_RETRY_MS 5000
+struct hr_full_denial {
+    const char *reason;
+    uint32_t retry_after_s;
+};
+
 #define HR_FULL_REASON "full"
+#define HR_OVERLOADED_REASON "overloaded"
+
+/* Nobody knows when there will be room, so the waits only keep clients from retrying in a tight loop. */
+#define HR_DENIAL_FULL ((struct hr_full_denial){HR_FULL_REASON, 5})
+#define HR_DENIAL_OVERLOADED ((struct hr_full_denial){HR_OVERLOADED_REASON, 1})
+
+static inline struct hr_full_denial hr_full_denial_of(const struct hr_fault *fault)
+{
+    return hr_fault_is_overload(fault) ? HR_DENIAL_OVERLOADED : HR_DENIAL_FULL;
+}
 
 static inline enum hr_fault_kind hr_fault_kind_of(enum hr_code code)
 {

@@ -148,7 +148,7 @@ static void fail(struct hr_envoy_exchange *exchange, uint32_t index, const struc
     exchange->has_fault = true;
     if (kind != HR_FAULT_OUTAGE) {
         exchange->is_refused = exchange->statuses[index].is_over = true;
-        exchange->statuses[index].reset_s = kind == HR_FAULT_FULL ? HR_FULL_RETRY_MS / 1000 : 0;
+        exchange->statuses[index].reset_s = kind == HR_FAULT_FULL ? hr_full_denial_of(fault).retry_after_s : 0;
     }
 }
 
@@ -573,7 +573,9 @@ const struct hr_fault *hr_envoy_exchange_result(const struct hr_envoy_exchange *
                                                .refusal = exchange->refusal,
                                                .metadata = exchange->metadata};
     if (ret_response->is_over && exchange->is_refused && hr_fault_kind_of(exchange->fault.code) == HR_FAULT_FULL) {
-        ret_response->headers = (struct hr_envoy_headers){1, {{"Headroom-Reason", HR_FULL_REASON}}};
+        ret_response->headers = hr_fault_is_overload(&exchange->fault)
+                                    ? (struct hr_envoy_headers){1, {{"Headroom-Reason", HR_OVERLOADED_REASON}}}
+                                    : (struct hr_envoy_headers){1, {{"Headroom-Reason", HR_FULL_REASON}}};
     } else if (ret_response->is_over && exchange->is_refused) {
         ret_response->complaint = &exchange->fault;
     }

@@ -50,10 +50,11 @@ static void respond(struct hr_http_session *session, struct hr_http_pending *pen
     send_response(session, pending, response, &headers);
 }
 
-static void respond_full(struct hr_http_session *session, struct hr_http_pending *pending)
+static void respond_full(struct hr_http_session *session, struct hr_http_pending *pending, struct hr_full_denial full)
 {
-    const struct hr_response_decision denial = {
-        .decided_by = HR_SPAN(""), .reason = HR_SPAN(HR_FULL_REASON), .retry_after_ms = HR_FULL_RETRY_MS};
+    const struct hr_response_decision denial = {.decided_by = HR_SPAN(""),
+                                                .reason = hr_span_of(full.reason),
+                                                .retry_after_ms = (int64_t)full.retry_after_s * 1000};
     respond(session, pending, &denial);
 }
 
@@ -64,7 +65,7 @@ static void respond_fault(struct hr_http_session *session, struct hr_http_pendin
     struct hr_packer headers = {headers_room, sizeof(headers_room), 0}, body = {body_room, sizeof(body_room), 0};
     switch (hr_fault_kind_of(fault->code)) {
     case HR_FAULT_FULL:
-        respond_full(session, pending);
+        respond_full(session, pending, hr_full_denial_of(fault));
         return;
     case HR_FAULT_BAD_REQUEST:
         hr_http_write_problem(&body, 400, fault);
@@ -95,7 +96,7 @@ void hr_forward_auth_begin(struct hr_http_session *session, const struct hr_http
     struct hr_packer params = hr_channel_begin_call(channel);
     if (hr_http_pack_literal_check(&params, &from) &&
         !hr_http_buffer_add(session, &pending->literal, hr_packer_bytes(&params))) {
-        respond_full(session, pending);
+        respond_full(session, pending, HR_DENIAL_FULL);
         return;
     }
     params = hr_channel_begin_call(channel);
@@ -136,7 +137,7 @@ static void respond_if_due(struct hr_http_session *session, struct hr_http_pendi
     }
     const struct hr_span kept = {pending->decision.at, pending->decision.bytes};
     if (kept.bytes == 0) { /* there was no memory to keep it */
-        respond_full(session, pending);
+        respond_full(session, pending, HR_DENIAL_FULL);
     } else if (read_decision(session, pending, kept, &decision)) {
         respond(session, pending, &decision);
     }

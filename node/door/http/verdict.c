@@ -227,6 +227,8 @@ void hr_http_write_denial(struct hr_packer *text, const struct hr_response_decis
     hr_http_begin_problem(text, status);
     if (hr_span_equal(decision->reason, HR_SPAN(HR_FULL_REASON))) {
         HR_HTTP_PUT(text, "the rate limiter has no room for this request");
+    } else if (hr_span_equal(decision->reason, HR_SPAN(HR_OVERLOADED_REASON))) {
+        HR_HTTP_PUT(text, "the rate limiter is overloaded");
     } else {
         hr_json_characters(text, is_by_rule(decision) ? HR_SPAN("denied by the rule ") : HR_SPAN("over the limit "));
         hr_json_characters(text, decision->decided_by);
