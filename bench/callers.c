@@ -60,7 +60,7 @@ struct caller {
     struct headroom *client;
     int sockets[SERVERS_MAX];
     uint32_t socket_count;
-    struct codec_stream resp;
+    struct codec_stream stream;
     uint64_t outcomes[OUTCOME_COUNT];
     struct hr_histogram latency;
 };
@@ -105,30 +105,17 @@ static enum outcome ask_library(struct caller *caller, struct hr_span texts)
     return decision->degraded ? DEGRADED : decision->allowed ? ADMITTED : DENIED;
 }
 
-/* Both readers need a NUL after what has arrived. */
-static enum outcome read_resp(struct caller *caller, struct hr_span arrived)
+static enum outcome read_answer(struct caller *caller, struct hr_span arrived)
 {
     struct codec_answer answer;
     size_t consumed;
-    enum codec_took took = codec_take(&caller->resp, arrived, &consumed, &answer);
-    require(took != CODEC_BROKEN, "an answer is not RESP");
+    enum codec_took took = codec_take(&caller->stream, arrived, &consumed, &answer);
+    require(took != CODEC_BROKEN, "an answer is in another protocol");
     if (took == CODEC_MORE) {
         return INCOMPLETE;
     }
-    const char *result = arrived.at + strcspn(arrived.at, ":");
-    return answer.is_error ? FAILED : strncmp(result, ":1\r", 3) == 0 ? ADMITTED : DENIED;
-}
-
-static enum outcome read_http(struct hr_span arrived)
-{
-    static const char name[] = "\r\nContent-Length:", gap[] = "\r\n\r\n";
-    const char *end = strstr(arrived.at, gap), *length = strstr(arrived.at, name);
-    size_t body_bytes = length != NULL ? strtoul(length + strlen(name), NULL, 10) : 0;
-    if (end == NULL || arrived.bytes < (size_t)(end - arrived.at) + strlen(gap) + body_bytes) {
-        return INCOMPLETE;
-    }
-    long status = strtol(arrived.at + strcspn(arrived.at, " "), NULL, 10);
-    return status / 100 == 2 ? ADMITTED : status == 429 ? DENIED : FAILED;
+    enum codec_outcome outcome = codec_outcome(caller->stream.codec, arrived);
+    return outcome == CODEC_ADMITTED ? ADMITTED : outcome == CODEC_FAILED ? FAILED : DENIED;
 }
 
 static enum outcome ask_socket(struct caller *caller, const struct request *request)
@@ -140,11 +127,10 @@ static enum outcome ask_socket(struct caller *caller, const struct request *requ
     require(send(fd, request->bytes.at, request->bytes.bytes, MSG_NOSIGNAL) == (ssize_t)request->bytes.bytes,
             "the server does not read");
     while (outcome == INCOMPLETE) {
-        ssize_t received = recv(fd, answer + arrived.bytes, sizeof(answer) - 1 - arrived.bytes, 0);
+        ssize_t received = recv(fd, answer + arrived.bytes, sizeof(answer) - arrived.bytes, 0);
         require(received > 0, "the server does not answer");
         arrived.bytes += (size_t)received;
-        answer[arrived.bytes] = '\0';
-        outcome = caller->plan->is_http ? read_http(arrived) : read_resp(caller, arrived);
+        outcome = read_answer(caller, arrived);
     }
     return outcome;
 }
@@ -192,7 +178,7 @@ static int connect_to(char *server)
 
 static void open_caller(struct caller *caller, const struct plan *plan)
 {
-    static const struct codec resp = {.kind = CODEC_RESP};
+    static const struct codec resp = {.kind = CODEC_RESP}, http = {.kind = CODEC_HTTP};
     caller->plan = plan;
     require(getentropy(caller->dice, sizeof(caller->dice)) == 0, "no entropy");
     if (plan->is_library) {
@@ -212,7 +198,7 @@ static void open_caller(struct caller *caller, const struct plan *plan)
         caller->sockets[caller->socket_count++] = connect_to(strsep(&rest, ","));
     }
     free(servers);
-    codec_stream_init(&caller->resp, &resp);
+    codec_stream_init(&caller->stream, plan->is_http ? &http : &resp);
 }
 
 static void read_requests(struct plan *plan, const char *path)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "rpc/api/response.h"
 #include "rpc/msgpack/unpack.h"
 
 #define ANSWER_BYTES_MAX (4U << 20)
@@ -180,6 +181,57 @@ static enum codec_took take_values(struct hr_span arrived, size_t *ret_consumed,
     return CODEC_TOOK;
 }
 
+static enum codec_outcome resp_outcome(struct hr_span answer)
+{
+    const char *first = memchr(answer.at, ':', answer.bytes); /* its line is whole */
+    if (answer.at[0] != '*' || first == NULL) {
+        return CODEC_FAILED;
+    }
+    return first[1] == '1' ? CODEC_ADMITTED : CODEC_DENIED;
+}
+
+/* --- HTTP/1.1 --- */
+
+#define STATUS_AT (sizeof("HTTP/1.1 ") - 1)
+
+/* The end of the first `text` in `bytes`, or NULL. */
+static const char *find_after(struct hr_span bytes, const char *text)
+{
+    const char *at = memmem(bytes.at, bytes.bytes, text, strlen(text));
+    return at != NULL ? at + strlen(text) : NULL;
+}
+
+static enum codec_outcome http_outcome(struct hr_span answer)
+{
+    long status = strtol(answer.at + STATUS_AT, NULL, 10);
+    bool is_decision = find_after(answer, "\r\nRateLimit: ") != NULL;
+    if (status == 429) {
+        return is_decision ? CODEC_DENIED : CODEC_REFUSED;
+    }
+    return status / 100 == 2 && is_decision ? CODEC_ADMITTED : CODEC_FAILED;
+}
+
+static enum codec_took take_http(struct hr_span arrived, size_t *ret_consumed, struct codec_answer *answer)
+{
+    const char *body = find_after(arrived, "\r\n\r\n");
+    if (body == NULL) {
+        return CODEC_MORE;
+    }
+    const struct hr_span head = {arrived.at, (size_t)(body - arrived.at)};
+    if (head.bytes < sizeof("HTTP/1.1 200\r\n\r\n") - 1 || !HR_SPAN_IS(head, "HTTP/1.1 ")) {
+        return CODEC_BROKEN;
+    }
+    const char *length = find_after(head, "\r\nContent-Length: ");
+    size_t body_bytes = length != NULL ? strtoul(length, NULL, 10) : 0;
+    if (arrived.bytes - head.bytes < body_bytes) {
+        return CODEC_MORE;
+    }
+    *ret_consumed = head.bytes + body_bytes;
+    answer->is_answer = true;
+    answer->is_error = http_outcome(head) >= CODEC_REFUSED;
+    return CODEC_TOOK;
+}
+
 /* --- MessagePack-RPC --- */
 
 /* Most results are the one before, byte for byte. To step through each would keep the client as busy as the server,
@@ -230,7 +282,46 @@ static enum codec_took take_response(struct codec_stream *wire, struct hr_span a
     return answer->is_answer ? CODEC_TOOK : take_any_response(wire, arrived, ret_consumed, answer);
 }
 
+static enum codec_outcome rpc_outcome(struct hr_span answer)
+{
+    struct hr_unpacker in = {answer};
+    struct hr_span error;
+    uint64_t msgid;
+    bool is_allowed = false, is_degraded = false;
+    hr_unpack_step(&in, 2); /* the array's head, and the type of the message */
+    if (hr_unpack_whole(&in, &msgid) != HR_OK) {
+        return CODEC_FAILED;
+    }
+    if (hr_unpack_text(&in, &error) == HR_OK) {
+        static const char full[] = "RESOURCE_EXHAUSTED:";
+        return error.bytes >= strlen(full) && HR_SPAN_IS(error, full) ? CODEC_REFUSED : CODEC_FAILED;
+    }
+    if (hr_unpack_nil(&in) != HR_OK || hr_unpack_flag(in.left, HR_SPAN("allowed"), &is_allowed) != HR_OK) {
+        return CODEC_FAILED;
+    }
+    if (hr_unpack_flag(in.left, HR_SPAN("degraded"), &is_degraded) == HR_OK && is_degraded) {
+        return is_allowed ? CODEC_ADMITTED_DEGRADED : CODEC_DENIED_DEGRADED;
+    }
+    return is_allowed ? CODEC_ADMITTED : CODEC_DENIED;
+}
+
 /* --- all of them --- */
+
+enum codec_outcome codec_outcome(const struct codec *codec, struct hr_span answer)
+{
+    switch (codec->kind) {
+    case CODEC_RPC:
+        return rpc_outcome(answer);
+    case CODEC_RESP:
+        return resp_outcome(answer);
+    case CODEC_HTTP:
+        return http_outcome(answer);
+    case CODEC_FIXED:
+    case CODEC_GRPC:
+        break;
+    }
+    return CODEC_FAILED;
+}
 
 static bool find_msgid(struct codec *codec, struct hr_span request)
 {
@@ -253,6 +344,10 @@ bool codec_init(struct codec *codec, const char *name, struct hr_span request)
     if (strcmp(name, "grpc") == 0) {
         codec->kind = CODEC_GRPC;
         return find_streams(codec, request);
+    }
+    if (strcmp(name, "http") == 0) {
+        codec->kind = CODEC_HTTP;
+        return true;
     }
     codec->kind = CODEC_RESP;
     return strcmp(name, "resp") == 0;
@@ -309,6 +404,8 @@ enum codec_took codec_take(struct codec_stream *wire, struct hr_span arrived, si
     enum codec_took took = CODEC_MORE;
     if (wire->codec->kind == CODEC_RESP) {
         took = take_values(arrived, ret_consumed, ret_answer);
+    } else if (wire->codec->kind == CODEC_HTTP) {
+        took = take_http(arrived, ret_consumed, ret_answer);
     } else if (arrived.bytes >= wire->codec->answer_bytes) {
         *ret_consumed = wire->codec->answer_bytes;
         ret_answer->is_answer = true;

@@ -1,10 +1,11 @@
 /* Codec: a protocol as a load client speaks it: one request, encoded beforehand, of which each one sent is a copy with
  * its own number and keys; and answers, which are found in what arrives, told apart by number, and not looked at
- * further than to see that they are no errors.
+ * further than to see that they are no errors, unless codec_outcome is asked.
  *
  *   fixed:N  answers of N bytes each, in the order of the requests (bench/echo_uv.c)
  *   rpc      MessagePack-RPC; the request's msgid must be written as 0xce and four bytes
  *   resp     Redis' protocol; answers in the order of the requests
+ *   http     HTTP/1.1; answers in the order of the requests, each with a Content-Length or no body
  *   grpc     HTTP/2, each request a stream of its own; the request is all its frames, with any stream's number.
  *            Headers are stepped over: an answer is a stream that ended, and an error one that brought no data
  *
@@ -22,7 +23,7 @@
 #define CODEC_FLIGHT_MAX 4096U /* requests of one connection, from the oldest to the newest that is not answered */
 #define CODEC_PLACES_MAX 16    /* where a request's number stands */
 
-enum codec_kind { CODEC_FIXED, CODEC_RPC, CODEC_RESP, CODEC_GRPC };
+enum codec_kind { CODEC_FIXED, CODEC_RPC, CODEC_RESP, CODEC_HTTP, CODEC_GRPC };
 
 struct codec {
     enum codec_kind kind;
@@ -68,5 +69,19 @@ bool codec_number(struct codec_stream *wire, char *request, uint32_t number);
 /* The next answer of what has arrived; *ret_consumed are its bytes. CODEC_MORE: it is not whole yet. */
 enum codec_took codec_take(struct codec_stream *wire, struct hr_span arrived, size_t *ret_consumed,
                            struct codec_answer *ret_answer);
+
+enum codec_outcome {
+    CODEC_ADMITTED,
+    CODEC_DENIED,
+    CODEC_ADMITTED_DEGRADED,
+    CODEC_DENIED_DEGRADED,
+    CODEC_REFUSED, /* not decided, and callers deny the request */
+    CODEC_FAILED,  /* not decided, and callers may let it pass */
+    CODEC_OUTCOME_COUNT
+};
+
+/* What the bytes of one answer to a check say. In RESP, a script's first result is 1 if it admits. In HTTP, a decision
+ * has a RateLimit header, and does not say whether it is degraded. The other codecs always give CODEC_FAILED. */
+enum codec_outcome codec_outcome(const struct codec *codec, struct hr_span answer);
 
 #endif

@@ -63,6 +63,12 @@ static const struct row rows[] = {
          "-ERR no\r\n"
          "*0\r\n"),
      {.answers = 4, .numbers = {0, 1, 2, 3}, .errors = {false, false, true, false}}},
+    {"http",
+     ROW("k"),
+     ROW("HTTP/1.1 204 No Content\r\nRateLimit: a\r\n\r\n"
+         "HTTP/1.1 429 Too Many\r\nContent-Length: 5\r\nRateLimit: a\r\n\r\n\r\n\r\nx"
+         "HTTP/1.1 500\r\n\r\n"),
+     {.answers = 3, .numbers = {0, 1, 2}, .errors = {false, false, true}}},
     /* Settings and a ping are acknowledged; the second stream brings no data, the third is reset. */
     {"grpc",
      ROW(GRPC_REQUEST),
@@ -213,6 +219,39 @@ static void what_is_no_request_or_no_answer_is_refused(void **state)
     assert_int_equal(codec_take(&wire, HR_SPAN("HTTP/1.1 400 Bad Request\r\n"), &consumed, &answer), CODEC_BROKEN);
 }
 
+#define ALLOWED "\247allowed"
+#define DEGRADED "\250degraded"
+
+static void a_refusal_is_told_from_a_decision_and_from_an_outage(void **state)
+{
+    static const struct {
+        struct hr_span answer;
+        enum codec_kind kind;
+        enum codec_outcome outcome;
+    } cases[] = {
+        {ROW("\x94\1\7\xc0\x81" ALLOWED "\xc3"), CODEC_RPC, CODEC_ADMITTED},
+        {ROW("\x94\1\xcd\1\0\xc0\x82" ALLOWED "\xc2" DEGRADED "\xc2"), CODEC_RPC, CODEC_DENIED},
+        {ROW("\x94\1\7\xc0\x82" ALLOWED "\xc3" DEGRADED "\xc3"), CODEC_RPC, CODEC_ADMITTED_DEGRADED},
+        {ROW("\x94\1\7\xc0\x82" DEGRADED "\xc3" ALLOWED "\xc2"), CODEC_RPC, CODEC_DENIED_DEGRADED},
+        {ROW("\x94\1\7\xb5RESOURCE_EXHAUSTED: x\xc0"), CODEC_RPC, CODEC_REFUSED},
+        {ROW("\x94\1\7\xaeUNAVAILABLE: x\xc0"), CODEC_RPC, CODEC_FAILED},
+        {ROW("\x94\1\7\xc0\x80"), CODEC_RPC, CODEC_FAILED},
+        {ROW("*2\r\n:1\r\n:0\r\n"), CODEC_RESP, CODEC_ADMITTED},
+        {ROW("*2\r\n:0\r\n:1\r\n"), CODEC_RESP, CODEC_DENIED},
+        {ROW("-ERR:1\r\n"), CODEC_RESP, CODEC_FAILED},
+        {ROW("HTTP/1.1 200 OK\r\nRateLimit: a\r\n\r\n"), CODEC_HTTP, CODEC_ADMITTED},
+        {ROW("HTTP/1.1 429 No\r\nRateLimit: a\r\n\r\n"), CODEC_HTTP, CODEC_DENIED},
+        {ROW("HTTP/1.1 429 No\r\nRetry-After: 1\r\n\r\n"), CODEC_HTTP, CODEC_REFUSED},
+        {ROW("HTTP/1.1 200 OK\r\n\r\n"), CODEC_HTTP, CODEC_FAILED}, /* the gateway has failed open */
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        if (codec_outcome(&(struct codec){.kind = cases[i].kind}, cases[i].answer) != cases[i].outcome) {
+            fail_msg("case %zu", i);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -220,6 +259,7 @@ int main(void)
         cmocka_unit_test(a_request_gets_its_number_where_its_codec_has_it),
         cmocka_unit_test(a_peer_is_sent_no_more_than_its_window),
         cmocka_unit_test(what_is_no_request_or_no_answer_is_refused),
+        cmocka_unit_test(a_refusal_is_told_from_a_decision_and_from_an_outage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
