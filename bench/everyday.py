@@ -50,7 +50,7 @@ limits:
   - {{name: for-all, algorithm: token_bucket, rate: {for_all}{scope}}}
 """
 NODE = """\
-node: {{name: {node.name}, region: {node.region}, data: {node.data}, workers: 1}}
+node: {{name: {node.name}, region: {node.region}, data: {node.data}, workers: {node.cluster.workers}}}
 listen: {{rpc: "{node.host}:{node.rpc_port}", gossip: "{node.gossip}"}}
 cluster: {{join: {seeds}, secret_file: {node.cluster.secret_file}}}
 regions: {{eu: {{weight: 1}}, us: {{weight: 1}}}}
@@ -135,6 +135,15 @@ def cpu_meter(pids: list[int]) -> Callable[[], list[float]]:
     """The result says how many ns of CPU each process has used in a second, from now until it is called."""
     before, began = {pid: cpu_ns(pid) for pid in pids}, time.monotonic()
     return lambda: [(cpu_ns(pid) - before[pid]) / (time.monotonic() - began) for pid in pids]
+
+
+def degraded_at(nodes: Iterable[Any]) -> int:
+    """By the metrics, since an answer of forward auth does not say it."""
+    opener, count = urllib.request.build_opener(urllib.request.ProxyHandler({})), 0
+    for node in nodes:
+        with opener.open(f"http://{node.host}:{node.http_port}/metrics", timeout=cluster.ANSWER_S_MAX) as page:
+            count += int(re.findall(rb"\nheadroom_degraded_decisions_total\S* (\d+)", page.read())[0])
+    return count
 
 
 @functools.cache
@@ -229,24 +238,16 @@ class Region:
         rows = [row for node in self.nodes for row in node.ask("status")["by_limit"] if row["name"] == limit]
         return sum(row["admitted"] + row["denied"] for row in rows)
 
-    def degraded(self) -> int:
-        """By the metrics, since an answer of forward auth does not say it."""
-        opener, count = urllib.request.build_opener(urllib.request.ProxyHandler({})), 0
-        for node in self.nodes:
-            with opener.open(f"http://{node.host}:{node.http_port}/metrics", timeout=cluster.ANSWER_S_MAX) as page:
-                count += int(re.findall(rb"\nheadroom_degraded_decisions_total\S* (\d+)", page.read())[0])
-        return count
-
     def take_turn(self, load: str, seconds: int) -> Turn:
         if load == PIPELINED:
             return self.run(seconds)
         is_http = self.variant.is_forward_auth
-        degraded = self.degraded() if is_http else 0
+        degraded = degraded_at(self.nodes) if is_http else 0
         addresses = [*map(self.address, self.owners() if is_http else self.nodes)]
         turn = self.callers.run(addresses, self.pids(), RATES[load], WARM_UP_S[load], seconds)
         if not all(map(self.decided, ("per-key", "per-org", "for-all"))):
             raise RuntimeError("a limit does not apply to the requests")
-        return dataclasses.replace(turn, degraded=self.degraded() - degraded) if is_http else turn
+        return dataclasses.replace(turn, degraded=degraded_at(self.nodes) - degraded) if is_http else turn
 
     def run(self, seconds: int) -> Turn:
         """Pipelined."""

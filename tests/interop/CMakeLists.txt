@@ -42,3 +42,8 @@ add_cases(refusals_case refusals Nginx)
 add_cases(ext_authz_case ext_authz Istio.test_limit EnvoyGateway.test_limit)
 add_cases(envoy_case envoy Envoy.test_two_regions)
 add_cases(dashboard_case dashboard Dashboard.test_one_node_shows_its_whole_region)
+
+# The benchmark of floods runs, with nginx and Redis. It needs the target `benchmarks`.
+add_test(NAME interop/flood_benchmark
+         COMMAND Python3::Interpreter -B "${PROJECT_SOURCE_DIR}/bench/flood.py" "${PROJECT_BINARY_DIR}" --smoke)
+set_tests_properties(interop/flood_benchmark PROPERTIES LABELS interop TIMEOUT 600 SKIP_RETURN_CODE 77)
