@@ -255,9 +255,12 @@ uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t
     return reserve->left + reserve->asked;
 }
 
+/* A stored raise is followed by another only if one was requested meanwhile. Having few units is no reason by itself,
+ * since a raise need not add any: a quota that has no current period gets none. */
 static void finish_raise(struct hr_reserve_pool *pool, uint32_t index, bool is_stored, hr_ns now)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
+    const bool was_requested = reserve->is_wanted, was_voided = reserve->is_void;
     reserve->left += is_stored && !reserve->is_void ? reserve->asked : 0;
     if (is_stored) {
         reserve->raised_at = now;
@@ -275,7 +278,7 @@ static void finish_raise(struct hr_reserve_pool *pool, uint32_t index, bool is_s
         reserve->awaited = 0;
     }
     pool->is_urgent |= is_short;
-    if (is_short || !is_stored || runs_low(reserve)) {
+    if (is_short || !is_stored || (was_requested && (was_voided || runs_low(reserve)))) {
         request_raise(pool, index);
     }
 }

@@ -1,7 +1,7 @@
 # A region of real nodes on loopback. Each script is one test: python3 SCRIPT BUILD; some seconds for each of its cases.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 foreach(subject IN ITEMS accuracy alike caps clocks counting changes fallback journal layout memory retries returns
-                         credits first_use notices spent start strangers usage_faults workers)
+                         credits first_use idle notices spent start strangers usage_faults workers)
   add_test(NAME region/${subject}
            COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py"
                    "$<TARGET_FILE_DIR:headroomd>")
@@ -9,7 +9,7 @@ foreach(subject IN ITEMS accuracy alike caps clocks counting changes fallback jo
 endforeach()
 # These mostly wait: two of them may run at a time.
 set_tests_properties(region/caps region/clocks region/fallback region/memory region/retries region/returns
-                     region/journal region/layout region/start region/strangers region/first_use
+                     region/journal region/layout region/start region/strangers region/first_use region/idle
                      PROPERTIES PROCESSORS 1)
 # A node that another test starves may rightly mark figures that this one expects to be exact.
 set_tests_properties(region/accuracy PROPERTIES RUN_SERIAL ON)

@@ -335,6 +335,54 @@ static void an_idle_owner_takes_its_units_back_from_the_copy(void **state)
     fixture_close(&to);
 }
 
+/* Stores the raises until none follows, and returns how many batches that took; gives up at 10. */
+static uint32_t store_until_idle(struct fixture *from, struct fixture *to)
+{
+    uint32_t batches = 0;
+    for (; batches < 10 && hr_limiter_has_raises(from->limiter); batches++) {
+        store_raises(from, to);
+    }
+    return batches;
+}
+
+/* A clean stop: the standby has a copy with reserved units, and is then handed the exact counter without any. */
+static void a_counter_that_is_handed_over_is_written_once(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < COUNT(reserved_ones); i++) {
+        struct fixture from, to;
+        open_reserved(&from, reserved_ones[i]);
+        open_reserved(&to, reserved_ones[i]);
+        assert_int_equal(fixture_try(&from, "user=a", 1), HR_E_PENDING);
+        store_raises(&from, &to);
+        assert_true(fixture_take(&from, "user=a", 1));
+        assert_int_equal(move(&from, &to, all), 1);
+        hr_limiter_range_accept(to.limiter, all, to.now.steady);
+        assert_int_equal(store_until_idle(&to, &from), 1);
+        assert_int_equal(fixture_remaining(&to, "user=a", "l"), CAPACITY - 1);
+        fixture_close(&from);
+        fixture_close(&to);
+    }
+}
+
+static void a_raise_for_a_period_that_has_just_ended_is_the_last(void **state)
+{
+    (void)state;
+    struct fixture from, to;
+    open_reserved(&from, HR_QUOTA);
+    open_reserved(&to, HR_QUOTA);
+    assert_int_equal(fixture_try(&from, "user=a", 1), HR_E_PENDING);
+    store_raises(&from, &to);
+    assert_true(fixture_take(&from, "user=a", CHUNK - 1));
+    pass_both(&from, &to, DAYS(1));
+    assert_int_equal(store_until_idle(&from, &to), 1);
+    assert_int_equal(fixture_try(&from, "user=a", 1), HR_E_PENDING); /* the new period has no units yet */
+    assert_int_equal(store_until_idle(&from, &to), 1);
+    assert_true(fixture_take(&from, "user=a", 1));
+    fixture_close(&from);
+    fixture_close(&to);
+}
+
 static void charge_stored(struct fixture *from, struct fixture *to, uint64_t cost)
 {
     const struct hr_adjustment charge = {.kind = HR_ADJUST_CHARGE};
@@ -807,6 +855,8 @@ int main(void)
         cmocka_unit_test(what_becomes_own_is_saved_and_a_copy_is_not),
         cmocka_unit_test(who_takes_over_a_copy_has_no_more_left_than_who_spent_of_it),
         cmocka_unit_test(an_idle_owner_takes_its_units_back_from_the_copy),
+        cmocka_unit_test(a_counter_that_is_handed_over_is_written_once),
+        cmocka_unit_test(a_raise_for_a_period_that_has_just_ended_is_the_last),
         cmocka_unit_test(who_takes_over_a_copy_keeps_its_debt),
         cmocka_unit_test(a_debt_that_is_long_paid_allows_no_new_one),
         cmocka_unit_test(a_start_rewrites_the_record_whose_units_it_has_charged),

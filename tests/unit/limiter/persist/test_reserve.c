@@ -131,6 +131,36 @@ static void who_comes_during_a_raise_asks_for_another_only_if_it_lacks_units(voi
     }
 }
 
+/* The chunk is from a much larger limit, and raises are too far apart to adapt it. */
+static void a_raise_that_leaves_less_than_half_a_chunk_is_not_repeated(void **state)
+{
+    (void)state;
+    struct rig rig;
+    open_rig(&rig);
+    rig.reserves[rig.index].chunk = 10000;
+    assert_int_equal(hr_reserve_raise(&rig.pool, rig.index, 800, HR_NS_PER_S), 101);
+    hr_reserve_finish_raises(&rig.pool, true, HR_NS_PER_S);
+    assert_int_equal(hr_reserve_next_wanted(&rig.pool), 0);
+}
+
+/* As by a reset: the record in flight is outdated. This holds also for a small limit, whose chunk is 0. */
+static void a_raise_that_is_voided_in_flight_is_followed_by_one_more(void **state)
+{
+    (void)state;
+    static const uint64_t capacities[] = {50, CAPACITY};
+    for (size_t i = 0; i < sizeof(capacities) / sizeof(capacities[0]); i++) {
+        struct rig rig;
+        open_rig(&rig);
+        (void)hr_reserve_raise(&rig.pool, rig.index, capacities[i], HR_NS_PER_S);
+        hr_reserve_void(&rig.pool, rig.index);
+        hr_reserve_finish_raises(&rig.pool, true, HR_NS_PER_S);
+        assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
+        (void)hr_reserve_raise(&rig.pool, rig.index, capacities[i], HR_NS_PER_S);
+        hr_reserve_finish_raises(&rig.pool, true, HR_NS_PER_S);
+        assert_int_equal(hr_reserve_next_wanted(&rig.pool), 0);
+    }
+}
+
 /* A limit whose durability is changed while units are reserved spends without asking: what it spends beyond them must
  * not be there to be spent again. */
 static void an_overdrawn_reserve_has_nothing_left(void **state)
@@ -369,6 +399,8 @@ int main(void)
         cmocka_unit_test(a_raise_that_fails_adds_nothing_and_is_wanted_again),
         cmocka_unit_test(raises_that_fail_or_are_voided_do_not_grow_the_chunk),
         cmocka_unit_test(who_comes_during_a_raise_asks_for_another_only_if_it_lacks_units),
+        cmocka_unit_test(a_raise_that_leaves_less_than_half_a_chunk_is_not_repeated),
+        cmocka_unit_test(a_raise_that_is_voided_in_flight_is_followed_by_one_more),
         cmocka_unit_test(an_overdrawn_reserve_has_nothing_left),
         cmocka_unit_test(an_even_pace_waits_only_at_first_and_keeps_little_ahead),
         cmocka_unit_test(a_slow_store_is_waited_for_only_until_the_chunk_has_grown),
