@@ -1,7 +1,7 @@
 """Two regions of three nodes under load and random faults, on links with 150 ms and 1 % loss.
 
 Every quota must have counted what was admitted, and memory, descriptors and the stores must stay flat. The
-decision log must stay within its rotation."""
+decision log must stay within its rotation. After each kind of fault the callers pause, and the nodes must go idle."""
 import argparse
 import collections
 import contextlib
@@ -12,6 +12,7 @@ import threading
 import time
 
 import cluster
+import idle
 import wan
 
 QUOTA = 100_000_000
@@ -43,10 +44,13 @@ class Load(threading.Thread):
     def __init__(self, nodes, dice):
         super().__init__(daemon=True)
         self.nodes, self.dice, self.is_over = nodes, dice, threading.Event()
+        self.is_paused = False
         self.admitted, self.unknown, self.denied = (collections.Counter() for _ in range(3))
 
     def run(self):
         while not self.is_over.wait(0.2):
+            if self.is_paused:
+                continue
             node = self.dice.choice(self.nodes)
             with contextlib.suppress(OSError):
                 wan.check(node, "brief", [self.dice.getrandbits(48) for _ in CUSTOMERS])
@@ -82,6 +86,17 @@ def strike(world, fault, dice):
     for region in world.regions.values():
         region.settle()
     world.await_links()
+
+
+def assert_idle(world, loads, after):
+    began = time.monotonic()
+    for load in loads.values():
+        load.is_paused = True
+    work = idle.endless_work(world.all, idle.COMMITS_AND_REPORTS)
+    assert not work, f"{time.monotonic() - began:.0f} s after {after} and the last request:\n" + "\n".join(work)
+    print(f"  idle within {time.monotonic() - began:.0f} s", flush=True)
+    for load in loads.values():
+        load.is_paused = False
 
 
 def measure(node):
@@ -154,7 +169,7 @@ def strict_miscounts(world, loads):
 
 def soak(world, seconds, dice):
     loads = {name: Load(world.regions[name].nodes, random.Random(dice.random())) for name in world.names}
-    samples, end = [], time.monotonic() + seconds
+    samples, kinds_seen, end = [], set(), time.monotonic() + seconds
     for load in loads.values():
         load.start()
     # A fault's first occurrence makes pages of fixed pools resident. So each half has every fault.
@@ -164,6 +179,10 @@ def soak(world, seconds, dice):
             time.sleep(3)
             samples.append([measure(node) for node in world.all])
             print("  memory in KiB:", *(node["memory"] >> 10 for node in samples[-1]), flush=True)
+            if fault not in kinds_seen:  # now, since a later restart would end the work
+                kinds_seen.add(fault)
+                assert_idle(world, loads, fault)
+    assert_idle(world, loads, "all faults")
     for load in loads.values():
         assert load.is_alive()
         load.is_over.set()
