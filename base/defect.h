@@ -49,6 +49,7 @@
     X(SILENCE_WAITS, "silence-waits", "a call to a silent node never times out")                             \
     X(SHARE_FREE, "share-free", "a fallback decision charges nothing")                                       \
     X(FALLBACK_BLIND, "fallback-blind", "the fallback ignores what the standby's copy has spent")            \
+    X(BUSY_IS_DEAD, "busy-is-dead", "a late owner and standby count as dead, so allowances start afresh")    \
     X(FALLBACK_WHOLE, "fallback-whole", "without a copy, a long limit is divided like a short one")          \
     X(CHARGE_LOST, "charge-lost", "an owner acknowledges a late charge without booking it")                  \
     X(CHARGE_TWICE, "charge-twice", "an owner books a repeated late charge again")                           \

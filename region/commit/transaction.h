@@ -43,7 +43,9 @@ struct hr_txn_counter {
     bool is_held_up;       /* `row` is its owner's latest, and denies because of other requests' holds */
     bool is_done;          /* decided by an earlier attempt or a hot block; its owner is not asked */
     bool is_owed;          /* its change is accepted, and goes into the journal */
-    uint64_t standby;      /* in the fallback: the member asked instead of the owner; 0: none */
+    bool has_no_copy;      /* in the fallback: only its owner may know its count */
+    bool seemed_alive;     /* in the fallback: a node that may know its count, at the last try */
+    uint64_t standby;      /* in the fallback: the standby that is asked, or the owner in its place; 0: none */
     struct hr_touch touch; /* its limit is valid while the transaction's `limits` is current */
     struct hr_held_row row;
 };
@@ -66,6 +68,9 @@ struct hr_transaction {
     hr_ns resume_at, resend_at;
     bool is_degraded;
     enum hr_hold_verb fallback_verb;
+    bool was_admissible;    /* no owner had denied it when the fallback began */
+    bool is_out_of_time;    /* a forwarded request, which cannot ask its standbys again */
+    bool is_denied_as_busy; /* only because the nodes that know a count are late */
     uint32_t standbys_awaited, standby_tries, storing_steps;
     bool is_changed;    /* an adjustment has changed a counter, in any attempt */
     bool counts_denial; /* a denial changes one of its counters */

@@ -93,13 +93,14 @@ static void answer(struct hr_standby *standby, uint64_t to, uint64_t serial, con
     (void)hr_commit_send_held(standby->context, to, HR_PEER_MESSAGE_STANDBY_HELD, &held);
 }
 
-/* Decides only with a complete copy, or with an incomplete one that already shows the counter as spent. */
+/* Decides only as the owner, with a complete copy, or with an incomplete one that already shows the counter spent. */
 static void grant_new(struct hr_standby *standby, uint64_t from, const struct hr_wire_hold *hold, struct hr_id128 key,
                       struct hr_now now)
 {
     const struct hr_counter counter = hold->counters[0];
     struct hr_standby_grant grant = {.key = key};
-    bool knows = hr_standby_place(standby->context, counter, now.steady).kind == HR_PLACE_HERE ||
+    bool knows = hr_place_of(&standby->context->config.places, counter.id, now.steady).kind == HR_PLACE_HERE ||
+                 hr_standby_place(standby->context, counter, now.steady).kind == HR_PLACE_HERE ||
                  hr_limiter_is_known_spent(standby->context->config.limiter, counter, hold->cost, now);
     if (!knows || hr_standby_take(standby->context, counter, hold->cost, hold->verb != HR_HOLD_TAKE, now,
                                   &grant.result) != HR_OK) {

@@ -12,9 +12,6 @@
 #include "region/place.h"
 #include "region/view/partition_map.h"
 
-/* A node counts as silent after this long without a heartbeat. */
-#define HR_HEARD_NS (500 * HR_NS_PER_MS)
-
 #define HR_PEER_NONE UINT8_MAX
 
 /* Whether others may rely on a node's store (docs/internals/adr/0067). On the wire: never renumbered. */

@@ -112,11 +112,25 @@ static uint64_t boot_of(const void *context, uint64_t member)
     return node->sim->nodes[hr_members_find_node(&node->table, member)].boot;
 }
 
+/* There are no heartbeats, so a crash is noticed at once. */
+static bool is_in_contact(const void *context, uint64_t member, hr_ns within_ns, hr_ns now)
+{
+    const struct sim_node *node = context;
+    (void)within_ns;
+    (void)now;
+    bool is_up = false;
+    for (uint32_t i = 0; i < node->table.count; i++) {
+        is_up |= node->members[i].id == member && node->sim->nodes[i].is_up;
+    }
+    return is_up;
+}
+
 static void lay_out(struct sim_node *node, struct hr_bump *bump)
 {
     struct sim *sim = node->sim;
     uint64_t boot = hr_plain_hash(&node->boot, sizeof(node->boot), node->index + 1);
-    const struct hr_places places = {.of = place_of, .heard = heard_of, .context = node, .boot = boot_of};
+    const struct hr_places places = {
+        .of = place_of, .heard = heard_of, .context = node, .is_in_contact = is_in_contact, .boot = boot_of};
     hr_outbox_init(&node->outbox, OUTBOX_BYTES, bump);
     const struct hr_holds_config holds = {
         .holds_max = 512,

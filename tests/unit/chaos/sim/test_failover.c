@@ -15,6 +15,7 @@ static void a_spent_quota_stays_spent(void **state)
         assert_int_equal(ask(region.owner, 3, 10), 30);
     }
     region.nodes[region.owner].is_paused = true;
+    region.is_overloaded = true; /* not all of them get their turn */
     assert_int_equal(ask(region.standby, 1000, 1), 0);
     assert_int_equal(ask(region.third, 1000, 1), 0);
     assert_true(region.last.degraded);
@@ -69,6 +70,8 @@ static void a_node_without_a_copy_gets_one_advance(void **state)
     (void)state;
     choose("monthly", HR_SPAN("ann"));
     isolate(region.third, ALL_KINDS);
+    assert_int_equal(ask(region.third, 100, 1), 0); /* the others may only be busy */
+    run_ms(HR_HEARD_NS / HR_NS_PER_MS);
     assert_int_equal(ask(region.third, 100, 1), 10);
     run_ms(15000); /* it takes the others for dead by now */
     assert_int_equal(ask(region.third, 100, 1), 0);
@@ -151,25 +154,6 @@ static void a_request_with_an_id_and_two_owners_is_answered(void **state)
     assert_remaining(2993);
 }
 
-static void after_a_silent_standby_only_long_limits_ask_for_a_while(void **state)
-{
-    (void)state;
-    choose_at("reserved", 0, 1);
-    spend(3000);
-    choose_at("minute", 0, 1);
-    spend(100);
-    region.nodes[2].drops[0] = KIND(CALL) | KIND(LATE_CHARGES);
-    region.nodes[2].drops[1] = KIND(STANDBY_HOLD);
-    assert_int_equal(ask(2, 2, 5), 10);
-    region.nodes[2].drops[1] = 0;
-    assert_int_equal(ask(2, 2, 5), 10);
-    choose_at("reserved", 0, 1);
-    assert_int_equal(ask(2, 2, 5), 0);
-    run_ms(1000);
-    choose_at("minute", 0, 1);
-    assert_int_equal(ask(2, 2, 5), 0);
-}
-
 /* Two nodes are each sent more requests for the other than they can hold, twice. */
 static void overloaded_nodes_make_room_for_each_other_s_calls(void **state)
 {
@@ -183,7 +167,7 @@ static void overloaded_nodes_make_room_for_each_other_s_calls(void **state)
         }
         run_ms(200);
         silent = hr_router_counts(hr_core_router(region.nodes[0].sim.core)).silent - silent;
-        assert_int_equal(silent == HR_SIM_CALLS_MAX, round == 0);
+        assert_int_equal(silent, 0);
     }
 }
 
@@ -197,7 +181,6 @@ int main(void)
         TEST(a_node_without_a_copy_gets_one_advance),
         TEST(a_request_whose_answer_was_lost_is_charged_once),
         TEST(lossy_links_charge_exactly_what_was_admitted),
-        TEST(after_a_silent_standby_only_long_limits_ask_for_a_while),
         TEST(overloaded_nodes_make_room_for_each_other_s_calls),
         TEST(a_receipt_outlives_the_owner),
         TEST(a_denied_request_uses_no_allowance_and_is_not_charged),

@@ -195,6 +195,12 @@ static void one_check_that_waits_long_for_the_store_preallocates_little(void **s
     assert_remaining(200 - 1 - 2);
 }
 
+/* Until then, a silent owner and standby may only be busy, and the fallback admits nothing. */
+static void wait_until_they_seem_dead(void)
+{
+    run_ms(HR_HEARD_NS / HR_NS_PER_MS);
+}
+
 /* A call's number selects its worker. */
 static void use_first_worker(void)
 {
@@ -207,6 +213,7 @@ static void admit_without_the_store(void)
     choose_both();
     set_id(1);
     isolate(2, ALL_KINDS);
+    wait_until_they_seem_dead();
     region.nodes[2].disk.state.is_hung = true;
     use_first_worker();
     assert_int_equal(ask(2, 1, 7), 7);
@@ -247,6 +254,7 @@ static void a_claim_ends_if_its_answer_is_gone(void **state)
     choose_both();
     set_id(1);
     isolate(2, ALL_KINDS);
+    wait_until_they_seem_dead();
     assert_int_equal(ask(2, 1, 7), 7);
     for (uint32_t i = 0; i < region.workers; i++) {
         struct hr_shard *shard = hr_core_shard(region.nodes[2].sim.cores[i]);
@@ -429,6 +437,7 @@ static void two_paused_nodes_leave_a_check_with_an_id_to_the_fallback(void **sta
         choose_both();
         set_id(asked);
         pause_nodes(7 & ~(1U << asked));
+        wait_until_they_seem_dead();
         assert_int_equal(ask(asked, 1, 3), 3);
         assert_true(region.last.degraded);
         pause_nodes(0);
@@ -440,11 +449,12 @@ static void two_paused_nodes_leave_a_check_with_an_id_to_the_fallback(void **sta
     region.params.attributes[region.params.attribute_count++] = second;
     set_id(0);
     pause_nodes(3);
+    wait_until_they_seem_dead();
     assert_int_equal(ask(2, 1, 1), 1);
 }
 
 /* Each id is sent three times to random nodes, within 60 ms or 400 ms, around pauses of any nodes. A paused node reads
- * its requests when it wakes. */
+ * its requests when it wakes. Two nodes pause before the first request, so that no request is denied. */
 static void retries_around_random_pauses_are_charged_once(void **state)
 {
     (void)state;
@@ -456,8 +466,14 @@ static void retries_around_random_pauses_are_charged_once(void **state)
             to[i] = (uint32_t)hr_rng_below(&region.rng, NODES);
         }
         choose_both();
+        const uint32_t paused = 1 + round % 6, until = from + 300;
+        if (__builtin_popcount(paused) == 2) {
+            pause_nodes(paused);
+            wait_until_they_seem_dead();
+            from = 0;
+        }
         for (uint32_t ms = 0; ms < ROUND_MS; ms++) {
-            pause_nodes(ms >= from && ms < from + 300 ? 1 + round % 6 : 0);
+            pause_nodes(ms >= from && ms < until ? paused : 0);
             for (uint32_t i = 0; i < IDS * TRIES; i++) {
                 if (ms >= at[i] && !region.nodes[to[i]].is_paused) {
                     set_id(round * IDS + i % IDS);
@@ -641,6 +657,7 @@ static void adopted_leases_leave_the_allowance_to_the_next_outage(void **state)
     (void)state;
     for (uint32_t outage = 0; outage < 6; outage++) {
         pause_nodes(outage < 3 ? 1 : 3);
+        wait_until_they_seem_dead();
         const struct hr_id128 lease = take_slot(2);
         pause_nodes(0);
         run_ms(1200);

@@ -427,7 +427,7 @@ static void a_dead_owner_is_answered_for_until_its_counters_have_another(void **
     }
     cluster_crash(cluster, dead);
     uint32_t during = check_user(cluster, (dead + 1) % 3);
-    cluster_run(cluster, MS(60));
+    cluster_run(cluster, MS(220)); /* there is no copy, so it waits until the owner has missed two heartbeats */
     assert_true(cluster->requests[during].answers > 0 && cluster->requests[during].degraded);
     assert_true(cluster->requests[during].allowed);
     settle(cluster);

@@ -531,7 +531,7 @@ static void the_fallback_lets_requests_wait_in_turn(void **state)
     open_route(NODES, 1);
     for (uint32_t key = 0; key < KEYS; key++) {
         hr_ns last = 0;
-        cluster.is_deaf[2] = true;
+        cluster.misses_requests[2] = true;
         for (uint32_t i = 0; i < 4; i++) {
             const struct hr_response_decision *got = check(0, params_for("b", key, 5000));
             hr_ns at = cluster.now.steady + got->delay_ms * HR_NS_PER_MS;
@@ -539,7 +539,7 @@ static void the_fallback_lets_requests_wait_in_turn(void **state)
             degraded += got->degraded;
             last = at;
         }
-        cluster.is_deaf[2] = false;
+        cluster.misses_requests[2] = false;
         for (uint32_t i = 0; i < 100; i++) {
             advance(&cluster, 10000);
         }

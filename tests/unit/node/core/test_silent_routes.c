@@ -178,7 +178,7 @@ static void the_fallback_charges_each_limit_its_own_cost(void **state)
         struct hr_params *params = params_for("a", key, 2);
         set_flag(params, "pro");
         set_flag(params, "n");
-        ask_in_outage(&cluster.is_deaf[SILENT], UINT32_MAX, HR_METHOD_CHECK, params);
+        ask_in_outage(&cluster.misses_requests[SILENT], UINT32_MAX, HR_METHOD_CHECK, params);
         assert_true(last_decision(&cluster)->allowed);
         assert_int_equal(last_decision(&cluster)->rows[0].limit, 2000);
         pass_ms(300);

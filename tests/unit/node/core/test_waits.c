@@ -87,11 +87,11 @@ static void the_fallback_denies_a_longer_delay(void **state)
     uint32_t degraded = 0;
     open_cluster(&cluster, NODES, limits_text, 1);
     for (uint32_t key = 0; key < KEYS; key++) {
-        cluster.is_deaf[SILENT] = true;
+        cluster.misses_requests[SILENT] = true;
         assert_true(check(0, params_for("d", key, 100))->allowed);
         assert_false(check(0, params_for("d", key, 100))->allowed);
         degraded += last_decision(&cluster)->degraded;
-        cluster.is_deaf[SILENT] = false;
+        cluster.misses_requests[SILENT] = false;
         for (uint32_t i = 0; i < 100; i++) {
             advance(&cluster, 10000);
         }

@@ -34,9 +34,10 @@ static struct hr_heard heard_of(const void *context, uint64_t member, hr_ns now)
     return member == SILENT ? (struct hr_heard){0, 0} : (struct hr_heard){now, now};
 }
 
-static bool is_in_contact(const void *context, uint64_t member, hr_ns now)
+static bool is_in_contact(const void *context, uint64_t member, hr_ns within_ns, hr_ns now)
 {
     (void)context;
+    (void)within_ns;
     (void)now;
     return member != SILENT;
 }

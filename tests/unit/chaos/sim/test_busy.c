@@ -1,0 +1,205 @@
+/* Owners and standbys that are alive but late, in a region of three simulated nodes, with one worker and with two. */
+#include "tests/unit/chaos/sim/faulty_region.h"
+
+#define REQUESTS (KIND(CALL) | KIND(HOLD) | KIND(STANDBY_HOLD) | KIND(LATE_CHARGES))
+
+static const char limits_text[] =
+    "limits:\n"
+    "  - {name: monthly, key: [monthly], algorithm: quota, quota: 3000/month}\n"
+    "  - {name: hourly, key: [hourly], algorithm: token_bucket, rate: 100/h}\n"
+    "  - {name: memory, key: [memory], algorithm: token_bucket, rate: 100/h, durability: memory}\n"
+    "  - {name: tries, key: [tries], algorithm: token_bucket, rate: 100/h, count_denied: true}\n"
+    "  - {name: guarded, key: [guarded], algorithm: token_bucket, rate: 100/h,\n"
+    "     penalty: {steps: [{after: 1, do: block, for: 1h}]}}\n";
+
+/* The node sends its heartbeats, but gets to no request. */
+static void set_busy(uint32_t node, bool is_busy)
+{
+    for (uint32_t i = 0; i < NODES; i++) {
+        region.nodes[i].drops[node] = is_busy ? REQUESTS : 0;
+    }
+}
+
+/* Returns how many of the requests that were sent are admitted. */
+static uint32_t await_answers(void)
+{
+    for (uint32_t ms = 0; region.answered < region.asked; ms++) {
+        assert_true(ms < 400);
+        run_ms(1);
+    }
+    return region.admitted;
+}
+
+static uint32_t ask_for(uint32_t node, uint32_t count)
+{
+    region.admitted = 0;
+    send_requests(node, count, 1);
+    return await_answers();
+}
+
+static void assert_denied_as_busy(uint32_t node)
+{
+    assert_int_equal(ask_for(node, 10), 0);
+    assert_true(region.last.degraded);
+    assert_in_range(region.last.retry_after_ms, 1, 1000);
+}
+
+/* Later requests have their first counter at node 1 and their second at node 0, so node 2 forwards them. */
+static void choose_two(const char *first, const char *second)
+{
+    choose_at(second, 0, 2);
+    const struct hr_attribute attribute = region.params.attributes[0];
+    choose_at(first, 1, 2);
+    region.params.attributes[region.params.attribute_count++] = attribute;
+}
+
+static void no_allowance_while_owner_and_standby_are_busy(void **state)
+{
+    (void)state;
+    static const char *const limits[] = {"monthly", "hourly", "memory"};
+    for (uint32_t i = 0; i < 6; i++) {
+        choose_at(limits[i % 3], 0, 1);
+        if (i >= 3) {
+            region.params.id = hr_span_of(limits[i % 3]);
+            region.params.present |= HR_PARAM_BIT(HR_PARAM_ID);
+        }
+        set_busy(0, true);
+        set_busy(1, true);
+        assert_denied_as_busy(2);
+    }
+}
+
+static void no_allowance_while_one_is_dead_and_the_other_busy(void **state)
+{
+    (void)state;
+    choose_at("hourly", 0, 1);
+    crash(0);
+    set_busy(1, true);
+    for (uint32_t i = 0; i < 10; i++) { /* until shortly before the failover */
+        assert_denied_as_busy(2);
+    }
+}
+
+/* It runs its timers before it reads the heartbeats that have come meanwhile. */
+static void a_node_that_has_stalled_takes_nobody_for_dead(void **state)
+{
+    (void)state;
+    choose_at("hourly", 0, 1);
+    set_busy(0, true);
+    set_busy(1, true);
+    region.admitted = 0;
+    send_requests(2, 10, 1);
+    run_ms(150);
+    region.nodes[2].is_paused = true;
+    run_ms(600);
+    hr_sim_node_tick(&region.nodes[2].sim, region.now);
+    region.nodes[2].is_paused = false;
+    assert_int_equal(await_answers(), 0);
+}
+
+static void a_standby_is_asked_again_after_it_was_late(void **state)
+{
+    (void)state;
+    choose_at("hourly", 0, 1);
+    set_busy(0, true);
+    set_busy(1, true);
+    assert_denied_as_busy(2);
+    set_busy(1, false);
+    assert_int_equal(ask_for(2, 100), 50);
+}
+
+static void a_late_owner_decides_in_place_of_a_dead_standby(void **state)
+{
+    (void)state;
+    choose_at("hourly", 0, 1);
+    spend(80);
+    crash(1);
+    run_ms(300);
+    region.nodes[2].drops[0] = KIND(CALL) | KIND(LATE_CHARGES);
+    assert_int_equal(ask_for(2, 30), 10);
+}
+
+static void a_late_owner_decides_a_limit_without_copies(void **state)
+{
+    (void)state;
+    choose_at("memory", 0, 1);
+    spend(95);
+    region.nodes[2].drops[0] = KIND(CALL) | KIND(LATE_CHARGES);
+    assert_int_equal(ask_for(2, 30), 5);
+    assert_true(region.last.degraded);
+}
+
+/* Pauses of every length, at any time between two heartbeats. Requests with two owners are forwarded first. */
+static void a_pause_of_one_node_denies_nothing(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 60; i++) {
+        if (i % 2 == 0) {
+            choose_at("memory", 0, 1);
+        } else {
+            choose_two("monthly", "memory");
+        }
+        region.admitted = 0;
+        region.nodes[0].is_paused = true;
+        send_requests(2, 1, i % 6 < 2); /* free ones keep the bucket full */
+        run_ms(60 + 4 * i);
+        region.nodes[0].is_paused = false;
+        assert_int_equal(await_answers(), 1);
+        run_ms(213);
+    }
+}
+
+static void a_crash_of_one_node_denies_nothing(void **state)
+{
+    (void)state;
+    crash(0);
+    region.admitted = 0;
+    for (uint32_t i = 0; i < 20; i++) {
+        choose_at("memory", 0, 1);
+        send_requests(2, 1, 0);
+        choose_two("monthly", "memory");
+        send_requests(2, 1, 0);
+        choose_two("monthly", "hourly");
+        send_requests(2, 1, 0);
+        run_ms(30);
+    }
+    assert_int_equal(await_answers(), 60);
+}
+
+static void the_denial_is_no_strike_and_is_not_counted(void **state)
+{
+    (void)state;
+    choose_at("guarded", 0, 1);
+    const struct hr_attribute guarded = region.params.attributes[0];
+    choose_at("tries", 2, 1);
+    region.params.attributes[region.params.attribute_count++] = guarded;
+    set_busy(0, true);
+    set_busy(1, true);
+    assert_denied_as_busy(2);
+    set_busy(0, false);
+    set_busy(1, false);
+    assert_int_equal(ask_for(2, 1), 1);
+    region.params.attribute_count--;
+    assert_remaining(99);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(no_allowance_while_owner_and_standby_are_busy),
+        TEST(no_allowance_while_one_is_dead_and_the_other_busy),
+        TEST(a_node_that_has_stalled_takes_nobody_for_dead),
+        TEST(a_standby_is_asked_again_after_it_was_late),
+        TEST(a_late_owner_decides_in_place_of_a_dead_standby),
+        TEST(a_late_owner_decides_a_limit_without_copies),
+        TEST(a_pause_of_one_node_denies_nothing),
+        TEST(a_crash_of_one_node_denies_nothing),
+        TEST(the_denial_is_no_strike_and_is_not_counted),
+    };
+    int failed = 0;
+    region.limits_text = limits_text;
+    for (region.workers = 1; region.workers <= 2; region.workers++) {
+        failed += cmocka_run_group_tests(tests, NULL, NULL);
+    }
+    return failed;
+}
