@@ -52,6 +52,13 @@ static bool is_worth_keeping(const struct hr_limiter *limiter, const struct hr_c
            table->count < table->count_max - table->count_max / 4;
 }
 
+/* A copy may look untouched although its owner has spent the reserved units, which needs no further copy. */
+static bool has_copied_units(const struct hr_limiter *limiter, const struct hr_cell *cell)
+{
+    return cell->reserve != 0 && limiter->reserves.reserves[cell->reserve].is_copy &&
+           hr_reserve_has(&limiter->reserves, cell->reserve, 1);
+}
+
 /* True for a quota that has spent something, and whose period is over only by a clock that may be wrong. */
 static bool may_be_current(const struct hr_limiter *limiter, const struct hr_cell *cell,
                            const struct hr_version *version)
@@ -105,8 +112,8 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     if (hr_state_is_untouched(&cell->state, &version->rule, context) && !may_be_current(limiter, cell, version) &&
         !(version->is_dormant && hr_previous_is_due(cell, version, context)) &&
         !hr_cell_keeps_refund(limiter, cell, version) && !hr_usage_is_needed(cell, version, context) &&
-        !is_worth_keeping(limiter, cell, version) && !has_outdated_record(cell, version) &&
-        forget(limiter, cell, context)) {
+        !is_worth_keeping(limiter, cell, version) && !has_copied_units(limiter, cell) &&
+        !has_outdated_record(cell, version) && forget(limiter, cell, context)) {
         return true;
     }
     if (hr_usage_has_expired(&limiter->usage, cell, &version->rule)) {
