@@ -25,7 +25,7 @@ static enum hr_retention retention_of(const struct hr_limit *limit, const struct
 static void count_user(struct hr_budget *budget, const struct hr_limit *limit)
 {
     const enum hr_algorithm algorithm = limit->rule.algorithm;
-    budget->users[HR_POOL_COUNTERS]++;
+    budget->users[HR_POOL_COUNTERS] += limit->keep_previous ? 2 : 1;
     budget->users[HR_POOL_LOG_BLOCKS] += hr_algorithm_has_log(algorithm) || limit->penalty != NULL;
     budget->users[HR_POOL_LEASES] += hr_algorithm_has_leases(algorithm);
     budget->users[HR_POOL_RESERVES] += limit->durability == HR_RESERVED && !hr_algorithm_has_leases(algorithm);

@@ -2,12 +2,16 @@
 
 #include <stdalign.h>
 
+#include "base/minmax.h"
+
 /* Fractions of a pool, as divisors. */
 #define TIGHT_FREE 5    /* a pool is tight with less than this free */
 #define FLOOD_GROWTH 20 /* a limit is flooded if it has grown by this since then, or alone makes it tight */
 #define FLOOD_ENDED 64  /* a flood ends when the limit has shrunk to this */
 #define ALWAYS_LEFT 100 /* a flooded limit that cannot be evicted leaves this available to the others */
 #define KNOWN_LEFT 20   /* its new keys leave this, in the pools on which its known keys draw too */
+
+#define FULL_PERCENT 95
 
 /* Known keys may grow a limit this many times further than new keys. */
 #define KNOWN_KEY_FACTOR 4
@@ -77,7 +81,8 @@ static void review(struct hr_budget *budget, uint32_t number, enum hr_pool pool,
 {
     struct hr_budget_account *account = &budget->accounts[number];
     uint32_t held = budget->held[pool][number];
-    if (!budget->pressure[pool].is_tight) {
+    const struct hr_pressure *pressure = &budget->pressure[pool];
+    if (!(account->retention == HR_RETAIN_ALWAYS ? pressure->is_tight_without_floods : pressure->is_tight)) {
         account->baseline[pool] = held;
         account->is_flooded[pool] = false;
     }
@@ -102,6 +107,7 @@ static void survey(struct hr_budget *budget, enum hr_pool pool, struct hr_pool_u
         }
     }
     sums.is_tight = use.max - use.used + sums.spare <= use.max / TIGHT_FREE;
+    sums.is_tight_without_floods = use.max - use.used + sums.spare + sums.flooded <= use.max / TIGHT_FREE;
     /* With many limits the sums may be stale, but by well under the part of the pool that is always left. */
     uint32_t claims = budget->account_count / ACCOUNTS_PER_CLAIM, claims_max = use.max / ALWAYS_LEFT / 4;
     sums.claims_to_survey = claims < claims_max ? claims : claims_max;
@@ -134,6 +140,18 @@ static uint64_t available_to(const struct hr_budget *budget, uint32_t account, e
            (budget->accounts[account].is_flooded[pool] ? pressure->flooded : pressure->evictable);
 }
 
+/* A limit's new keys are refused once it has grown by what is available. True if one has grown by 1/divisor of that. */
+static bool is_near_refusal(const struct hr_budget *budget, enum hr_pool pool, struct hr_pool_use use, uint64_t divisor)
+{
+    for (uint32_t i = 1; i < budget->account_count; i++) {
+        if (budget->accounts[i].retention == HR_RETAIN_ALWAYS &&
+            divisor * growth(budget, i, pool) > available_to(budget, i, pool, use)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum hr_memory_level hr_budget_level(struct hr_budget *budget, enum hr_pool pool, struct hr_pool_use use)
 {
     const struct hr_pressure *pressure = &budget->pressure[pool];
@@ -144,13 +162,15 @@ enum hr_memory_level hr_budget_level(struct hr_budget *budget, enum hr_pool pool
     if (!pressure->is_tight) {
         return HR_MEMORY_AMPLE;
     }
-    uint64_t high = (uint64_t)use.max * HR_HIGH_PERCENT / 100 + pressure->spare;
-    bool is_short = use.used > high + pressure->flooded;
-    for (uint32_t i = 1; i < budget->account_count; i++) {
-        is_short |= budget->accounts[i].retention == HR_RETAIN_ALWAYS &&
-                    2 * (uint64_t)growth(budget, i, pool) > available_to(budget, i, pool, use);
+
+    const struct hr_pool_use retained = {use.used - hr_min(use.used, pressure->spare + pressure->evictable), use.max};
+    if (retained.used > (uint64_t)use.max * FULL_PERCENT / 100) {
+        return HR_MEMORY_FULL;
     }
-    return is_short ? HR_MEMORY_SHORT : use.used > high ? HR_MEMORY_HIGH : HR_MEMORY_TIGHT;
+    if (retained.used > (uint64_t)use.max * HR_HIGH_PERCENT / 100 || is_near_refusal(budget, pool, use, 2)) {
+        return HR_MEMORY_SHORT;
+    }
+    return hr_pool_is_tight(retained) || is_near_refusal(budget, pool, use, 4) ? HR_MEMORY_TIGHT : HR_MEMORY_AMPLE;
 }
 
 /* A limit may grow until it has grown by as much as is still available. So a flood gets half of what was left when the
@@ -167,8 +187,8 @@ bool hr_budget_permits(const struct hr_budget *budget, uint16_t account, enum hr
     uint64_t available = available_to(budget, account, pool, use);
     uint32_t left = use.max / (claim == HR_CLAIM_NEW_KEY && pool != HR_POOL_COUNTERS ? KNOWN_LEFT : ALWAYS_LEFT);
     if (is_flooded && available <= left) {
-        return is_alone && claim == HR_CLAIM_KNOWN_KEY;
+        return is_alone && claim != HR_CLAIM_NEW_KEY;
     }
-    return is_alone || claim == HR_CLAIM_COPY ||
+    return is_alone || claim == HR_CLAIM_COPY || claim == HR_CLAIM_HEAVY_KEY ||
            growth(budget, account, pool) < available * (claim == HR_CLAIM_KNOWN_KEY ? KNOWN_KEY_FACTOR : 1);
 }

@@ -1,7 +1,8 @@
 /* Budget: how much of each memory pool each limit holds, and which limit yields when a pool runs short (adr/0015).
  *
  * A pool is tight once enforced limits hold 80 % of it. From then on the budget measures how much each limit grows,
- * which distinguishes a flooded limit from one that is merely large.
+ * which distinguishes a flooded limit from one that is merely large. For a limit that cannot be evicted, the counters
+ * of flooded rates count as free: they pay for its growth.
  *
  * Fallback counters and the receipts of late charges are *bookkeeping*. They use what customers leave free, and a
  * margin beyond the pool's size. They count for no limit, and never evict a customer (adr/0069).
@@ -53,6 +54,7 @@ static inline bool hr_account_has_unmarked_loss(const struct hr_budget_account *
 /* Sums over the accounts, as of the last survey. */
 struct hr_pressure {
     bool is_tight;
+    bool is_tight_without_floods;       /* also if the flooded limits that may be evicted are left out */
     uint32_t spare, evictable, flooded; /* held under RETAIN_SPARE; RETAIN_HEAVY; of the latter, by flooded limits */
     uint16_t victim;                    /* the largest flooded account that may be evicted; 0: none */
     uint32_t claims_to_survey;
@@ -62,7 +64,7 @@ struct hr_budget {
     struct hr_budget_account *accounts;
     uint32_t *held[HR_POOLS]; /* by account */
     uint32_t account_count, account_count_max;
-    uint32_t users[HR_POOLS]; /* enforced limits that draw on the pool */
+    uint32_t users[HR_POOLS]; /* enforced limits that draw on the pool; a previous period counts as another */
     struct hr_pressure pressure[HR_POOLS];
 };
 
@@ -104,20 +106,21 @@ uint16_t hr_budget_open(struct hr_budget *budget, uint32_t *from);
 /* Call before each claim on a pool. O(1) while the pool is not tight, and on average. */
 void hr_budget_observe(struct hr_budget *budget, enum hr_pool pool, struct hr_pool_use use);
 
-/* How much room is left for standby copies in a pool (region/transfer/shedding.h). Shadow limits and dormant
- * counters do not count, since they are evicted first. */
+/* How much room is left for standby copies in a pool (region/transfer/shedding.h). Counters that may be evicted do not
+ * count, since a copy can take their place. */
 enum hr_memory_level {
     HR_MEMORY_AMPLE, /* below 80 % */
     HR_MEMORY_TIGHT,
-    HR_MEMORY_HIGH,  /* above 85 % */
-    HR_MEMORY_SHORT, /* the budget is half way to refusing new keys; a flood that evicts its own keys is no cause */
+    HR_MEMORY_SHORT, /* above 85 %, or the budget is half way to refusing new keys */
+    HR_MEMORY_FULL,  /* above 95 % */
 };
 #define HR_HIGH_PERCENT 85
 enum hr_memory_level hr_budget_level(struct hr_budget *budget, enum hr_pool pool, struct hr_pool_use use);
 
 enum hr_claim {
     HR_CLAIM_NEW_KEY,
-    HR_CLAIM_KNOWN_KEY, /* another lease, log block or reserve for a counter that exists */
+    HR_CLAIM_KNOWN_KEY, /* another lease, log block or reserve for a counter that exists; or see returning.h */
+    HR_CLAIM_HEAVY_KEY, /* a key that spent much more in the last period than most others (returning.h) */
     HR_CLAIM_COPY,      /* state for requests that another node has already admitted */
 };
 

@@ -245,7 +245,9 @@ static bool release(void *user, struct hr_cell *cell)
 {
     struct dropping *dropping = user;
     struct hr_limiter *limiter = dropping->limiter;
-    if ((cell->flags & dropping->drops.spared_flag) != 0 || hr_cell_version(limiter, cell)->is_share) {
+    const struct hr_version *version = hr_cell_version(limiter, cell);
+    if ((cell->flags & dropping->drops.spared_flag) != 0 || version->is_share ||
+        (dropping->drops.spares_lone && hr_version_is_lone(version))) {
         return false;
     }
     if (dropping->drops.count_max == 0 || !hr_cell_can_drop(limiter, cell)) {

@@ -156,6 +156,7 @@ struct hr_cell_drops {
     struct hr_table_range ids;
     uint16_t spared_flag;
     uint32_t count_max;
+    bool spares_lone; /* see hr_version_is_lone */
 };
 bool hr_cell_drop_many(struct hr_limiter *limiter, struct hr_cell_drops drops, const struct hr_context *context);
 

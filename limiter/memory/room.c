@@ -4,6 +4,7 @@
 #include "base/inline.h"
 #include "limiter/memory/accounts.h"
 #include "limiter/memory/evict.h"
+#include "limiter/memory/returning.h"
 
 /* Cells swept for each new counter while the table is over half full. If the sweep fell behind a flood, the cells ahead
  * of it would be overfull, and insertions there slow. */
@@ -289,6 +290,24 @@ static void count_refusal(struct hr_limiter *limiter, const struct hr_touched *t
     account->short_of = pool;
 }
 
+/* Only a key that would be refused as a new one is looked up among those of the last period. */
+static bool permits_key(struct hr_limiter *limiter, const struct hr_touched *touched, enum hr_pool pool)
+{
+    const struct hr_version *version = touched->version;
+    if (touched->cell != NULL) {
+        return is_permitted(limiter, version, pool, HR_CLAIM_KNOWN_KEY);
+    }
+    if (is_permitted(limiter, version, pool, HR_CLAIM_NEW_KEY)) {
+        return true;
+    }
+    const struct hr_cell *previous = hr_returning_find(limiter, version, touched->id);
+    if (previous == NULL) {
+        return false;
+    }
+    return is_permitted(limiter, version, pool, HR_CLAIM_KNOWN_KEY) ||
+           (is_permitted(limiter, version, pool, HR_CLAIM_HEAVY_KEY) && hr_returning_is_heavy(limiter, previous));
+}
+
 /* The request's total need of each pool, and one counter that needs it. */
 struct claims {
     struct need total;
@@ -299,7 +318,6 @@ struct claims {
 static bool add_claim(struct hr_limiter *limiter, const struct hr_touched *touched, const struct hr_context *context,
                       struct claims *claims)
 {
-    enum hr_claim claim = touched->cell == NULL ? HR_CLAIM_NEW_KEY : HR_CLAIM_KNOWN_KEY;
     struct need need = most_needed(limiter, touched);
     if (need.of[HR_POOL_LOG_BLOCKS] > 0) {
         need.of[HR_POOL_LOG_BLOCKS] = hr_state_needs_room(touched->state, &touched->version->rule, context).log_blocks;
@@ -309,7 +327,7 @@ static bool add_claim(struct hr_limiter *limiter, const struct hr_touched *touch
             continue;
         }
         if (touched->mode == HR_SHADOW ? !is_plentiful(limiter, pool, claims->total.of[pool] + 1)
-                                       : !is_permitted(limiter, touched->version, pool, claim)) {
+                                       : !permits_key(limiter, touched, pool)) {
             count_refusal(limiter, touched, pool);
             return false;
         }
@@ -381,7 +399,7 @@ static bool claim_shadow(struct hr_limiter *limiter, struct hr_resolved *resolve
         return add_claim(limiter, touched, context, claims);
     }
     const struct hr_eviction eviction = {.pool = HR_POOL_COUNTERS, .keep_all = resolved};
-    bool has_room = is_permitted(limiter, touched->version, HR_POOL_COUNTERS, HR_CLAIM_NEW_KEY) &&
+    bool has_room = permits_key(limiter, touched, HR_POOL_COUNTERS) &&
                     free_up(limiter, eviction, claims->total.of[HR_POOL_COUNTERS] + 1, context->now);
     find_again(limiter, resolved);
     claims->total.of[HR_POOL_COUNTERS] += has_room;

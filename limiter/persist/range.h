@@ -79,4 +79,7 @@ void hr_limiter_range_end_merge(struct hr_limiter *limiter, struct hr_range rang
 /* Drops the range's counters and deletes their records. Returns false if some remain; call it again later. */
 bool hr_limiter_range_drop(struct hr_limiter *limiter, struct hr_range range, struct hr_now now);
 
+/* The same, but keeps the counters of strict caps (strict/lone_copies.h). */
+bool hr_limiter_range_shed(struct hr_limiter *limiter, struct hr_range range, struct hr_now now);
+
 #endif

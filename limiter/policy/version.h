@@ -88,6 +88,12 @@ static inline bool hr_version_is_strict(const struct hr_version *version)
     return version->cap.number != 0;
 }
 
+/* A region that knows no other counts a strict cap as it does a regional limit (strict/lone.h). */
+static inline bool hr_version_is_lone(const struct hr_version *version)
+{
+    return version->strict_number != 0 && !version->is_loose && !hr_version_is_strict(version);
+}
+
 /* A quota's hash of what decides when its periods end. It is stored, so it must never change. Not for a retired one. */
 static inline uint64_t hr_version_calendar(const struct hr_version *version)
 {

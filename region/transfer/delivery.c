@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "limiter/strict/lone_copies.h"
 #include "region/transfer/shedding.h"
 #include "storage/format/snapshots.h"
 
@@ -55,16 +56,23 @@ static bool is_copy(const struct hr_delivery *delivery)
 /* `id` is the counter's, also for a lease. */
 static void receive(const struct hr_delivery *delivery, struct hr_id128 id, const struct hr_arrival *arrival)
 {
-    if (is_copy(delivery) && hr_shedding_is_missing(delivery->hand, hr_partition_of(id))) {
+    struct hr_hand *hand = delivery->hand;
+    struct hr_limiter *limiter = limiter_of(hand, id);
+    const uint32_t p = hr_partition_of(id);
+    if (is_copy(delivery) && hr_shedding_is_missing(hand, p) && !hr_lone_is_arrival(limiter, arrival)) {
         return;
     }
-    enum hr_err err = hr_limiter_receive(limiter_of(delivery->hand, id), arrival, delivery->now);
+    enum hr_err err = hr_limiter_receive(limiter, arrival, delivery->now);
     if (err == HR_OK || err == HR_E_NOT_FOUND) { /* NOT_FOUND: nothing here needs it, so it is no loss */
         return;
     }
-    delivery->hand->left_out++;
-    if (is_copy(delivery)) {
-        hr_shedding_note_missing(delivery->hand, hr_partition_of(id));
+    hand->left_out++;
+    if (!is_copy(delivery)) {
+        return;
+    }
+    hr_shedding_note_missing(hand, p);
+    if (hr_lone_is_arrival(limiter, arrival)) {
+        hand->holdings->lone_copies[p] = HR_LONE_MISSING;
     }
 }
 

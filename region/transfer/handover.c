@@ -76,6 +76,8 @@ static bool deliver(struct hr_handover *handover, const struct hr_peer *peer, st
         hr_migration_receive(&handover->migration, &delivery);
         break;
     case HR_HAND_MERGE:
+        hr_shedding_make_room(&handover->hand, &handover->recovery, delivery.head.partition, now);
+        return hr_recovery_receive(&handover->recovery, peer, delivery.head, &delivery.body, now);
     case HR_HAND_MERGED:
     case HR_HAND_RETURN:
         return hr_recovery_receive(&handover->recovery, peer, delivery.head, &delivery.body, now);

@@ -2,6 +2,7 @@
 
 #include "base/defect.h"
 #include "limiter/memory/accounts.h"
+#include "limiter/strict/lone_copies.h"
 
 static void set_state(struct hr_hand *hand, uint32_t p, enum hr_copy_state state)
 {
@@ -21,8 +22,11 @@ void hr_shedding_note_missing(struct hr_hand *hand, uint32_t partition)
 void hr_shedding_begin_arrival(struct hr_hand *hand, uint32_t partition, bool is_give)
 {
     set_state(hand, partition, HR_COPY_KEPT);
+    if (hand->holdings->lone_copies[partition] == HR_LONE_MISSING) {
+        hand->holdings->lone_copies[partition] = HR_LONE_ARRIVING;
+    }
     if (!is_give && !hand->holdings->has_copy[partition] && !hr_defect(COPIES_CROWD) &&
-        hr_limiter_memory_level(hr_holdings_limiter(hand->holdings, partition)) >= HR_MEMORY_HIGH) {
+        hr_limiter_memory_level(hr_holdings_limiter(hand->holdings, partition)) >= HR_MEMORY_SHORT) {
         hr_shedding_note_missing(hand, partition);
     }
 }
@@ -59,6 +63,11 @@ static bool request(struct hr_hand *hand, const struct hr_peer *owner, uint32_t 
     return true;
 }
 
+static bool has_room_to_request(const struct hr_holdings *holdings, uint32_t p, enum hr_memory_level level)
+{
+    return level == HR_MEMORY_AMPLE || (level < HR_MEMORY_FULL && holdings->lone_copies[p] == HR_LONE_MISSING);
+}
+
 /* Drops or requests the partition's copy, by its worker's memory `level`, which it updates. False: it did neither. */
 static bool review(struct hr_hand *hand, uint32_t p, enum hr_memory_level *level, struct hr_now now)
 {
@@ -67,27 +76,53 @@ static bool review(struct hr_hand *hand, uint32_t p, enum hr_memory_level *level
         set_state(hand, p, HR_COPY_KEPT);
     }
     const struct hr_peer *owner = settled_owner(hand, p, now.steady);
-    if (owner == NULL || *level != HR_MEMORY_SHORT || hr_defect(COPIES_CROWD)) {
-        return owner != NULL && *level == HR_MEMORY_AMPLE && !hr_defect(SHED_STAYS) && request(hand, owner, p);
+    if (owner == NULL) {
+        return false;
+    }
+    if (has_room_to_request(holdings, p, *level)) {
+        return !hr_defect(SHED_STAYS) && request(hand, owner, p);
+    }
+    if (*level < HR_MEMORY_SHORT || hr_defect(COPIES_CROWD)) {
+        return false;
     }
     struct hr_limiter *limiter = hr_holdings_limiter(holdings, p);
     hr_shedding_note_missing(hand, p);
-    (void)hr_limiter_range_drop(limiter, hr_partition_range(p), now); /* the next round drops any rest */
+    (void)hr_limiter_range_shed(limiter, hr_partition_range(p), now); /* the next round drops any rest */
     *level = hr_limiter_memory_level(limiter);
     return true;
+}
+
+/* The last resort: a lost count of this node's own would open a cap, whereas a missing copy only closes it. */
+static void drop_lone_copies(struct hr_hand *hand, const struct hr_recovery *recovery, struct hr_limiter *limiter,
+                             struct hr_now now)
+{
+    enum hr_memory_level level = HR_MEMORY_FULL;
+    for (uint32_t i = 0; level == HR_MEMORY_FULL && i < HR_PARTITIONS; i++) {
+        uint32_t p = hand->shed.next++ % HR_PARTITIONS;
+        if (hr_holdings_limiter(hand->holdings, p) == limiter && !hr_recovery_keeps(recovery, p) &&
+            settled_owner(hand, p, now.steady) != NULL && hr_lone_is_in_range(limiter, hr_partition_range(p))) {
+            hr_shedding_note_missing(hand, p);
+            hand->holdings->lone_copies[p] = HR_LONE_MISSING;
+            (void)hr_limiter_range_drop(limiter, hr_partition_range(p), now);
+            level = hr_limiter_memory_level(limiter);
+        }
+    }
 }
 
 void hr_shedding_make_room(struct hr_hand *hand, const struct hr_recovery *recovery, uint32_t partition,
                            struct hr_now now)
 {
-    const struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, partition);
-    enum hr_memory_level level = hr_limiter_memory_level(hr_holdings_limiter(hand->holdings, partition));
-    for (uint32_t i = 0; level == HR_MEMORY_SHORT && i < HR_PARTITIONS && !hr_defect(ARRIVAL_CROWDED); i++) {
+    struct hr_limiter *limiter = hr_holdings_limiter(hand->holdings, partition);
+    enum hr_memory_level level = hr_limiter_memory_level(limiter);
+    for (uint32_t i = 0; level >= HR_MEMORY_SHORT && i < HR_PARTITIONS && !hr_defect(ARRIVAL_CROWDED); i++) {
         uint32_t p = hand->shed.next++ % HR_PARTITIONS;
         if (hr_holdings_limiter(hand->holdings, p) == limiter && !hr_shedding_is_missing(hand, p) &&
             !hr_recovery_keeps(recovery, p)) {
             (void)review(hand, p, &level, now);
         }
+    }
+    if (level == HR_MEMORY_FULL && hr_lone_is_in_use(limiter)) {
+        drop_lone_copies(hand, recovery, limiter, now);
     }
 }
 
@@ -98,7 +133,7 @@ void hr_shedding_tick(struct hr_hand *hand, const struct hr_recovery *recovery, 
     bool has_work = hand->shed.missing > 0;
     for (uint32_t worker = 0; worker < holdings->worker_count; worker++) {
         levels[worker] = hr_limiter_memory_level(holdings->limiters[worker]);
-        has_work |= levels[worker] == HR_MEMORY_SHORT;
+        has_work |= levels[worker] >= HR_MEMORY_SHORT;
     }
     for (uint32_t i = 0; has_work && hand->view->self != HR_NODE_NONE && i < HR_PARTITIONS && count > 0; i++) {
         uint32_t p = hand->shed.next++ % HR_PARTITIONS;

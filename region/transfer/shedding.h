@@ -1,7 +1,10 @@
 /* Shedding: drops standby copies to make room for the counters that this node owns (adr/0033).
  *
- * When a worker's memory is nearly full, it takes no further copies. When new keys would soon be refused, it drops the
- * copies of whole partitions. Once there is room again, it asks their owners to send them (HR_HAND_RESEND).
+ * When new keys would soon be refused, a worker takes no further copies, and drops those of whole partitions. Once
+ * there is room again, it asks their owners to send them (HR_HAND_RESEND).
+ *
+ * A partition that is shed keeps the counters of strict caps, and takes their changes (limiter/strict/lone_copies.h).
+ * Those are dropped only to make room for counters that are handed over or merged.
  *
  * Thread: the owner's. Pure. */
 #ifndef HR_REGION_TRANSFER_SHEDDING_H
@@ -9,7 +12,8 @@
 
 #include "region/transfer/recovery.h"
 
-/* Records that this node's copy of the partition is incomplete. It takes no counters until the next full copy. */
+/* Records that this node's copy of the partition is incomplete. Until the next full copy it takes only the counters of
+ * strict caps. */
 void hr_shedding_note_missing(struct hr_hand *hand, uint32_t partition);
 
 /* has_copy overrides the state, which is stale if the node has held the partition since and kept it as a copy. */
@@ -21,8 +25,8 @@ static inline bool hr_shedding_is_missing(const struct hr_hand *hand, uint32_t p
 /* A full copy or a hand-over of the partition begins. Call it before has_copy changes. */
 void hr_shedding_begin_arrival(struct hr_hand *hand, uint32_t partition, bool is_give);
 
-/* Call before a partition is handed over to this node. If memory is short it drops copies at once, because partitions
- * arrive faster than ticks make room, and a counter that finds none is lost. */
+/* Call before counters are handed over to this node, or merged. If memory is short it drops copies at once, because
+ * partitions arrive faster than ticks make room, and a counter that finds none is lost. */
 void hr_shedding_make_room(struct hr_hand *hand, const struct hr_recovery *recovery, uint32_t partition,
                            struct hr_now now);
 

@@ -17,6 +17,13 @@
 #define HR_PART_COPIED_TOO 32U /* holder: like COPIED, for the next standby */
 #define HR_PART_WHOLE 64U      /* next standby: a full copy has arrived */
 
+/* Whether a standby lacks counters of strict caps for want of memory (limiter/strict/lone_copies.h). */
+enum hr_lone_copy {
+    HR_LONE_KEPT,
+    HR_LONE_MISSING,
+    HR_LONE_ARRIVING, /* some were missing when the current full copy began, and all of that have fitted so far */
+};
+
 struct hr_holdings {
     const struct hr_view *view;
     struct hr_limiter *const *limiters; /* one for each worker */
@@ -28,6 +35,7 @@ struct hr_holdings {
     uint32_t prior_epochs[HR_PARTITIONS];       /* of a partition that moves: its epoch before that; 0: unknown */
     hr_ns arrived_by[HR_PARTITIONS];            /* its last hand-over to this node ended before this time */
     bool has_copy[HR_PARTITIONS];               /* of those not held: see hr_ownership_has_copy */
+    uint8_t lone_copies[HR_PARTITIONS];         /* of those not held: enum hr_lone_copy */
 };
 
 /* Moves a partition to its state under `next`, which is about to replace the view's map, and in which this node is

@@ -7,3 +7,15 @@ add_test(NAME flood/fallback COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT
                                      "$<TARGET_FILE_DIR:headroomd>")
 set_tests_properties(flood/small flood/fallback PROPERTIES LABELS region TIMEOUT 600)
 set_tests_properties(flood/full_size PROPERTIES LABELS long TIMEOUT 900 PROCESSORS 2)
+
+function(add_full_memory_test name part)
+  add_test(NAME flood/${name} COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_full_memory.py"
+                                      "$<TARGET_FILE_DIR:headroomd>" ${part})
+  set_tests_properties(flood/${name} PROPERTIES LABELS region TIMEOUT 600)
+endfunction()
+add_full_memory_test(returning_keys ReturningKeys)
+add_full_memory_test(scan Scan)
+add_full_memory_test(strict_caps StrictCaps)
+add_full_memory_test(strict_caps_released Released)
+set_tests_properties(flood/strict_caps_released PROPERTIES FIXTURES_REQUIRED released_0.3.0)
+headroom_label(slow flood/strict_caps_released)

@@ -364,10 +364,98 @@ static void a_limit_below_the_warning_is_not_blamed(void **state)
     close_with_user_unhurt(&fixture);
 }
 
+/* A month in which customers and then made-up keys have filled the memory. Returns how many of the latter fit. */
+static uint32_t flood_last_month(struct fixture *fixture, enum hr_mode mode, uint32_t customers, uint64_t cost)
+{
+    const struct fixture_limit limit = {
+        .name = "ip", .key = "ip", .rule = quota(1000, HR_MONTH, NULL), .mode = mode, .keep_previous = true};
+    fixture_open(fixture, (struct hr_limiter_sizes){.counters_max = ROOM, .limits_max = 1});
+    fixture_load(fixture, &limit, 1);
+    assert_int_equal(ask(fixture, customers, "ip=customer", cost).allowed, customers);
+    (void)ask(fixture, ROOM, "ip=junk", 1);
+    fixture_pass(fixture, DAYS(30));
+    return fixture_counters(fixture) - customers;
+}
+
+static void keys_of_the_last_period_get_room_that_new_keys_do_not(void **state)
+{
+    (void)state;
+    for (enum hr_mode mode = HR_ENFORCE; mode <= HR_SHADOW; mode++) {
+        struct fixture fixture;
+        assert_int_equal(flood_last_month(&fixture, mode, 60, 1), 840);
+        (void)ask(&fixture, ROOM, "ip=new", 1);
+        assert_int_equal(fixture_counters(&fixture), 900);
+        assert_int_equal(ask(&fixture, 60, "ip=customer", 1).allowed, 60);
+        assert_int_equal(fixture_counters(&fixture), 960);
+        fixture_close(&fixture);
+    }
+}
+
+static void heavy_keys_get_room_that_made_up_keys_do_not(void **state)
+{
+    (void)state;
+    static const struct {
+        bool junk_returns;
+        uint32_t cost, served; /* of 100 customers */
+    } rows[] = {{false, 1, 60}, {false, 3, 90}, {true, 3, 30}, {true, 2, 0}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct fixture fixture;
+        const uint32_t junk = flood_last_month(&fixture, HR_ENFORCE, 100, rows[i].cost);
+        if (rows[i].junk_returns) {
+            assert_int_equal(ask(&fixture, junk, "ip=junk", 1).allowed, 60);
+        }
+        assert_int_equal(ask(&fixture, 100, "ip=customer", 1).allowed, rows[i].served);
+        fixture_close(&fixture);
+    }
+}
+
+/* The quota grows only after the scan has filled the pool. */
+static void a_scan_takes_no_room_from_copies(void **state)
+{
+    (void)state;
+    static const struct {
+        uint32_t users;
+        enum hr_memory_level level;
+    } rows[] = {{0, HR_MEMORY_AMPLE}, {790, HR_MEMORY_AMPLE}, {830, HR_MEMORY_TIGHT}, {860, HR_MEMORY_SHORT}};
+    struct fixture fixture;
+    open_with(&fixture, HR_POOL_COUNTERS, limit_of(HR_TOKEN_BUCKET), limit_of(HR_QUOTA));
+    assert_int_equal(ask(&fixture, 3000, "ip=", 1).allowed, 3000);
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        assert_int_equal(ask(&fixture, rows[i].users, "user=", 1).allowed, rows[i].users);
+        assert_int_equal(hr_limiter_memory_level(fixture.limiter), rows[i].level);
+    }
+    close_with_user_unhurt(&fixture);
+}
+
+static void the_sweep_keeps_a_copys_reserved_units_in_a_full_table(void **state)
+{
+    (void)state;
+    struct fixture owner, standby;
+    struct fixture_limit reserved = limit_of(HR_QUOTA);
+    struct hr_counter_snapshot snapshot;
+    reserved.durability = HR_RESERVED;
+    open_with(&owner, HR_POOL_COUNTERS, limit_of(HR_QUOTA), reserved);
+    open_with(&standby, HR_POOL_COUNTERS, limit_of(HR_QUOTA), reserved);
+    assert_int_equal(ask(&standby, 780, "ip=", 1).allowed, 780);
+    assert_int_equal(fixture_try(&owner, "user=a", 10), HR_E_PENDING);
+    assert_true(hr_limiter_next_raise(owner.limiter, owner.now, &snapshot));
+    assert_int_equal(receive_counter(standby.limiter, HR_FROM_COPY, &snapshot, 0, standby.now), HR_OK);
+
+    fixture_sweep(&standby);
+    hr_limiter_range_take_over(standby.limiter, (struct hr_range){0, UINT64_MAX}, standby.now.steady);
+    assert_int_equal(fixture_remaining(&standby, "user=a", "user"), 0);
+    fixture_close(&owner);
+    fixture_close(&standby);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_limit_below_the_warning_is_not_blamed),
+        cmocka_unit_test(keys_of_the_last_period_get_room_that_new_keys_do_not),
+        cmocka_unit_test(heavy_keys_get_room_that_made_up_keys_do_not),
+        cmocka_unit_test(a_scan_takes_no_room_from_copies),
+        cmocka_unit_test(the_sweep_keeps_a_copys_reserved_units_in_a_full_table),
         cmocka_unit_test(shadow_counters_give_way_first),
         cmocka_unit_test(a_flooded_rate_evicts_its_least_spent_counters),
         cmocka_unit_test(only_the_new_keys_of_an_overflowing_limit_are_refused),

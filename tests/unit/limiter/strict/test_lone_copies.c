@@ -1,0 +1,74 @@
+/* A strict cap in one region: its copies are not shed, and it refuses after a failover without them. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "limiter/limiter_state.h"
+#include "limiter/strict/lone_copies.h"
+#include "tests/lib/limiter_fixture.h"
+
+static const struct hr_range everything = {0, UINT64_MAX};
+
+static void open_with_cap(struct fixture *fixture, enum hr_algorithm algorithm)
+{
+    const struct fixture_limit limits[] = {
+        {.name = "cap", .key = "user", .rule = any_rule(algorithm, 10), .scope = HR_SCOPE_GLOBAL, .cap = HR_CAP_STRICT},
+        {.name = "regional", .key = "ip", .rule = any_rule(algorithm, 10)},
+    };
+    fixture_open_ample(fixture);
+    fixture_load(fixture, limits, COUNT(limits));
+}
+
+static uint32_t count_lone_arrivals(struct fixture *fixture)
+{
+    static struct hr_counter_snapshot counter;
+    struct hr_lease_snapshot lease;
+    struct hr_range_cursor cursor;
+    enum hr_range_kind kind;
+    uint32_t count = 0;
+    hr_range_cursor_init(&cursor, everything);
+    while ((kind = hr_limiter_range_next(fixture->limiter, &cursor, HR_RANGE_UPPER_BOUND, fixture->now, &counter,
+                                         &lease)) != HR_RANGE_END) {
+        const struct hr_arrival arrival = {.counter = kind == HR_RANGE_COUNTER ? &counter : NULL,
+                                           .lease = kind == HR_RANGE_LEASE ? &lease : NULL};
+        count += hr_lone_is_arrival(fixture->limiter, &arrival);
+    }
+    return count;
+}
+
+static const struct {
+    enum hr_algorithm algorithm;
+    int64_t counts_s; /* how long an admission at FIXTURE_START_S may count */
+} caps[] = {
+    {HR_TOKEN_BUCKET, 100}, {HR_FIXED_WINDOW, 200}, {HR_SLIDING_WINDOW, 200}, {HR_QUOTA, 6400}, {HR_CONCURRENCY, 100}};
+
+static void shedding_keeps_only_the_counters_of_strict_caps(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < COUNT(caps); i++) {
+        struct fixture fixture;
+        open_with_cap(&fixture, caps[i].algorithm);
+        assert_true(hr_lone_is_in_use(fixture.limiter));
+        assert_true(fixture_take(&fixture, "ip=a", 4));
+        assert_false(hr_lone_is_in_range(fixture.limiter, everything));
+        assert_true(fixture_take(&fixture, "user=a", 4));
+        assert_true(hr_lone_is_in_range(fixture.limiter, everything));
+        assert_int_equal(count_lone_arrivals(&fixture), 1);
+
+        assert_true(hr_limiter_range_shed(fixture.limiter, everything, fixture.now));
+        assert_int_equal(fixture_remaining(&fixture, "user=a", "cap"), 6);
+        assert_int_equal(fixture_remaining(&fixture, "ip=a", "regional"), 10);
+        fixture_close(&fixture);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(shedding_keeps_only_the_counters_of_strict_caps),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
