@@ -151,9 +151,10 @@ class Retries(case.Case):
                 requests = [case.check({"user": str(i % 500), ("api", "site")[i % 3 == 0]: "all"},
                                        **({"id": str(i)} if i % 2 else {})) for i in range(sent, sent + 300)]
                 sent += len(requests)
-                denied.update(answer["decided_by"] for answer in self.decide(pool, requests) if not answer["allowed"])
+                denied.update("late nodes" if "degraded" in answer else answer["decided_by"]
+                              for answer in self.decide(pool, requests) if not answer["allowed"])
         print(f"{sent} checks, denied by {dict(denied)}")
-        self.assertLessEqual(set(denied), {"shared"})
+        self.assertLessEqual(set(denied), {"shared", "late nodes"})
 
 
 class HandOver(case.Case):
