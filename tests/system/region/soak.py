@@ -25,6 +25,7 @@ LIMITS = f"""limits:
 """
 KINDS = ("regional", "loose", "strict")
 CUSTOMERS = range(100)
+OCCASIONAL = range(100, 200)  # these ask only before each fault, so that no request repairs their counters
 FAR = ("delay 150ms", "loss 1%")
 LINK_FAULTS = ("cut us", "mute eu", "deaf eu", "dead_flow eu", "dead_flow us", "bandwidth 200kbit/s", "loss 10%",
                "delay 400ms")
@@ -64,6 +65,12 @@ class Load(threading.Thread):
                 self.unknown[kind, one] -= 1
                 self.admitted[kind, one] += answer["allowed"]
                 self.denied[kind] += not answer["allowed"]
+
+
+def ask_occasionally(world):
+    for name in world.names:
+        for kind in KINDS:
+            wan.check(world.nodes(name)[0], kind, OCCASIONAL)
 
 
 def strike(world, fault, dice):
@@ -172,9 +179,11 @@ def soak(world, seconds, dice):
     samples, kinds_seen, end = [], set(), time.monotonic() + seconds
     for load in loads.values():
         load.start()
+    assert_idle(world, loads, "the start")  # so that the first fault finds standbys with complete copies
     # A fault's first occurrence makes pages of fixed pools resident. So each half has every fault.
     while time.monotonic() < end or len(samples) < 2 * len(FAULTS):
         for fault in dice.sample(FAULTS, len(FAULTS)):
+            ask_occasionally(world)
             strike(world, fault, dice)
             time.sleep(3)
             samples.append([measure(node) for node in world.all])
