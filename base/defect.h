@@ -24,6 +24,7 @@
     X(ID_FORGETS, "id-forgets", "the answer to a request with an id is kept for one second")                 \
     X(SYNC_BELIEVED, "sync-believed", "a batch whose sync failed counts as stored")                          \
     X(MARK_EARLY, "mark-early", "reserved units are spent before they are stored")                           \
+    X(RAISE_REPEATS, "raise-repeats", "a raise that adds no reserved units is repeated for ever")            \
     X(RESTORE_DRAINS, "restore-drains", "a restored counter drains for twice the elapsed time")              \
     X(DENIED_CHARGES, "denied-charges", "a denied request is charged")                                       \
     X(LEASE_ALONE, "lease-alone", "a node needs no majority for its ownership lease")                        \

@@ -17,7 +17,8 @@ table() {
     handed=chaos/defects/handed
     unstored=chaos/defects/unstored
     idle=chaos/defects/idle
-    starved="--limits chaos/defects/reserved.yaml --schedule chaos/defects/starved.txt"
+    reserved=chaos/defects/reserved.yaml
+    starved="--limits $reserved --schedule chaos/defects/starved.txt"
     seen=chaos/defects/observed
     loose='--loose --workload customers --keys 100 --schedule chaos/defects/handover.txt'
     observed="--workload customers --keys 100 --limits $seen.yaml --schedule $seen.txt"
@@ -43,6 +44,7 @@ restore-drains  1 2 1 300 200s
 denied-charges  1 2 1 300 200s
 sync-believed   1 2 1 300 60s --keys 300 --limits chaos/defects/stored.yaml --schedule chaos/defects/stored.txt
 mark-early      1 2 1 300 60s --keys 300 --limits chaos/defects/stored.yaml --schedule chaos/defects/stored.txt
+raise-repeats   1 1 3 100 30s --keys 300 --clocks right --limits $reserved --schedule chaos/defects/rolling.txt
 lease-alone     2 1 3 30 60s
 evicts-early    2 1 3 30 60s
 map-older       18 1 3 30 60s

@@ -56,6 +56,9 @@ static void commit(struct hr_sim *sim, uint32_t node, const struct hr_store_batc
     struct hr_sim_member *member = &sim->members[node];
     struct hr_now now = hr_sim_now(sim, member);
     hr_ns took_ns;
+    if (sim->at >= sim->options->lasts_ns) {
+        hr_idle_note_batch(&member->idle, batch, sim->at);
+    }
     enum hr_err err = hr_sim_disk_commit(&member->disk, ticket, batch, &took_ns);
     if (err != HR_OK) {
         hr_sim_node_persisted(&member->node, ticket, err, now);
@@ -102,6 +105,9 @@ static void send_packets(struct hr_sim *sim, uint32_t node, struct hr_now now)
     while (hr_sim_node_next_packet(&member->node, now, &packet, &to)) {
         const struct hr_sim_packet sent = {node, to, packet.channel, packet.bytes};
         count_traffic(sim, member, packet.bytes);
+        if (sim->at >= sim->options->lasts_ns) {
+            hr_idle_note_packet(&member->idle, packet.bytes, sim->at);
+        }
         hr_net_send(sim->net, &sent, sim->at);
     }
 }
@@ -767,14 +773,16 @@ static bool step(struct hr_sim *sim)
     return true;
 }
 
-static void run(struct hr_sim *sim, bool stops_early)
+/* False: it has stopped before its end. */
+static bool run(struct hr_sim *sim, bool stops_early)
 {
     while (sim->err == HR_OK && step(sim)) {
         if (stops_early && hr_checker_first(sim->checker) != HR_CHECK_COUNT) {
-            return;
+            return false;
         }
     }
     sim->at = sim->ends_at;
+    return sim->err == HR_OK;
 }
 
 /* Nothing has struck for a while: every node is there, and every counter is what it should be. */
@@ -811,7 +819,7 @@ static void report(struct hr_sim *sim)
     }
 }
 
-/* The cluster runs on without clients until it is at rest, and is audited. That adds to the verdicts alone. */
+/* The cluster runs on without clients until it is at rest, is audited, and goes idle. That adds only verdicts. */
 static void audit_ledger(struct hr_sim *sim, bool stops_early)
 {
     struct hr_sim_outcome *outcome = sim->outcome;
@@ -819,7 +827,11 @@ static void audit_ledger(struct hr_sim *sim, bool stops_early)
     const struct hr_sim_traffic busiest = outcome->busiest;
     sim->ends_at = INT64_MAX;
     hr_sim_put(sim, sim->at, HR_SIM_LEDGER, 0, 0);
-    run(sim, stops_early);
+    bool goes_on = run(sim, stops_early);
+    const hr_ns audited_at = sim->at;
+    while (goes_on && hr_sim_await_idle(sim, audited_at)) {
+        goes_on = run(sim, stops_early);
+    }
     outcome->counts = counts;
     outcome->busiest = busiest;
 }
@@ -863,7 +875,7 @@ static bool run_expanded(const struct hr_sim_options *options, const struct hr_s
     sim->err = init(sim, ret_problem);
     if (sim->err == HR_OK) {
         start(sim);
-        run(sim, stops_early);
+        (void)run(sim, stops_early);
     }
     if (sim->err == HR_OK) {
         finish(sim, stops_early);

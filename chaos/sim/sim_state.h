@@ -10,6 +10,7 @@
 #include "chaos/check/loose.h"
 #include "chaos/check/policy.h"
 #include "chaos/check/reserved.h"
+#include "chaos/sim/idle.h"
 #include "chaos/sim/limit_edits.h"
 #include "chaos/sim/load.h"
 #include "chaos/sim/node.h"
@@ -143,8 +144,9 @@ struct hr_sim_member {
     uint64_t crashes;
     hr_ns started_at;
     struct hr_sim_traffic traffic;
-    uint64_t inherited; /* partitions that came unasked, in former boots */
-    uint64_t uncopied;  /* ... and without a complete copy */
+    struct hr_idle idle; /* since the end of the run */
+    uint64_t inherited;  /* partitions that came unasked, in former boots */
+    uint64_t uncopied;   /* ... and without a complete copy */
     uint64_t wipes;
     uint64_t merges;        /* changes from one cluster id to another */
     hr_ns stepped_until;    /* its peers may remember a stepped clock until then */
@@ -452,6 +454,9 @@ void hr_sim_watch_steps(struct hr_sim *sim);
 /* sim_audit.c: after the run */
 void hr_sim_audit_ledger(struct hr_sim *sim, uint32_t shape);
 void hr_sim_judge_usage(struct hr_sim *sim, const struct hr_sim_query *ask, const struct hr_span *result); /* or NULL */
+
+/* sim_idle.c: after the audit. True: run on until `ends_at`, and ask again. False: `goes-idle` is judged. */
+bool hr_sim_await_idle(struct hr_sim *sim, hr_ns audited_at);
 
 /* sim_faults.c */
 HR_MUST enum hr_err hr_sim_faults_init(struct hr_sim *sim);

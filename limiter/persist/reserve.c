@@ -260,7 +260,7 @@ uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t
 static void finish_raise(struct hr_reserve_pool *pool, uint32_t index, bool is_stored, hr_ns now)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
-    const bool was_requested = reserve->is_wanted, was_voided = reserve->is_void;
+    const bool was_requested = reserve->is_wanted || hr_defect(RAISE_REPEATS), was_voided = reserve->is_void;
     reserve->left += is_stored && !reserve->is_void ? reserve->asked : 0;
     if (is_stored) {
         reserve->raised_at = now;
