@@ -41,6 +41,9 @@ enum {
     HR_LEVEL_INTEGER = 6,        /* an attribute with `type: integer` is refused */
     HR_LEVEL_WARN_LEFT = 6,      /* warn_left is refused */
     HR_LEVEL_WARN_IN_SHADOW = 6, /* warn_in_shadow is refused */
+
+    HR_LEVEL_LIST_EVICTION = 6, /* tombstones count towards the limit of list edits, since the node evicts none */
+    HR_LEVEL_WRITE_OFF = 6,     /* heartbeats do not say whether copies lag, so a lost node is a loss for its region */
 };
 
 #endif

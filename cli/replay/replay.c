@@ -301,8 +301,12 @@ static enum hr_err edit_list(struct hr_replay *replay, const struct hr_op *op, s
                              struct hr_problem *problem)
 {
     struct hr_list_entry entries[HR_VALUES_MAX];
-    const struct hr_list_change change = {hr_policy_list(replay->set.policy, op->name), entries, op->value_count,
-                                          op->kind == HR_OP_LISTS_REMOVE, op->ttl_ns};
+    const struct hr_list_change change = {hr_policy_list(replay->set.policy, op->name),
+                                          entries,
+                                          op->value_count,
+                                          op->kind == HR_OP_LISTS_REMOVE,
+                                          op->ttl_ns,
+                                          false};
     if (change.list == NULL) {
         hr_problem_what(problem, "the limits file has no list named \"%.*s\"", (int)op->name.bytes, op->name.at);
         return HR_E_INVALID;

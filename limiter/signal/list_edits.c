@@ -115,6 +115,22 @@ static uint64_t checksum_of(const struct hr_list_edit *edit)
     return hr_plain_hash(bytes, sizeof(bytes), edit->id.hi);
 }
 
+static int64_t live_until(const struct hr_list_edit *edit)
+{
+    return hr_max(edit->added_until, edit->removed_until);
+}
+
+static bool is_live(const struct hr_list_edit *edit, struct hr_wall now)
+{
+    return edit != NULL && now.ns < live_until(edit);
+}
+
+/* When expire_segment must next look at the edit. */
+static int64_t due_at(const struct hr_list_edit *edit)
+{
+    return edit->is_counted ? live_until(edit) : edit->keep_until;
+}
+
 /* Adds an edit to the counts and the checksum (step 1), or removes it from them (step -1). */
 static void account(struct hr_list_edits *edits, const struct hr_list_edit *edit, int step)
 {
@@ -122,24 +138,55 @@ static void account(struct hr_list_edits *edits, const struct hr_list_edit *edit
     uint32_t *of_kind = edit->family_bytes == 0 ? &edits->text_count
                                                 : &edits->prefix_counts[edit->family_bytes != 4][edit->prefix_bits];
     *of_kind += (uint32_t)step;
+    edits->live_count += edit->is_counted ? (uint32_t)step : 0;
     hr_live_table_account(&edits->table, segment, checksum_of(edit), step);
 }
 
-/* Inserts the edit, or replaces the edit of the same entry. */
-static void put(struct hr_list_edits *edits, const struct hr_list_edit *edit)
+static bool is_older(const struct hr_list_edit *a, const struct hr_list_edit *b)
+{
+    return a->version != b->version ? a->version < b->version : is_before(a, b);
+}
+
+/* Makes room in a full segment by evicting its oldest tombstone. False: it has none, or the edit is an older one. */
+static bool evict_for(struct hr_list_edits *edits, const struct hr_list_edit *edit, struct hr_wall now)
+{
+    struct hr_list_edit *all = edits_of(edits, segment_of(edit->id)), *end = all + HR_LIST_SEGMENT_EDITS_MAX;
+    struct hr_list_edit *oldest = NULL;
+    hr_assert(edits->table.segments[segment_of(edit->id)].count == HR_LIST_SEGMENT_EDITS_MAX);
+    for (struct hr_list_edit *at = all; at < end; at++) {
+        if (!is_live(at, now) && (oldest == NULL || is_older(at, oldest))) {
+            oldest = at;
+        }
+    }
+    if (oldest == NULL || (!is_live(edit, now) && is_older(edit, oldest))) {
+        return false;
+    }
+    account(edits, oldest, -1);
+    memmove(oldest, oldest + 1, (size_t)(end - oldest - 1) * sizeof(*oldest));
+    return true;
+}
+
+/* Inserts the edit, or replaces the edit of the same entry. False: there is no room. */
+static bool put(struct hr_list_edits *edits, const struct hr_list_edit *edit, struct hr_wall now)
 {
     struct hr_live_segment *segment = &edits->table.segments[segment_of(edit->id)];
+    const bool is_new = find(edits, edit) == NULL;
+    if (is_new && segment->count == HR_LIST_SEGMENT_EDITS_MAX && !evict_for(edits, edit, now)) {
+        return false;
+    }
+
     struct range range = seek(edits, edit);
-    if (range.at < range.end && !is_before(edit, range.at)) {
-        account(edits, range.at, -1);
-    } else {
-        hr_assert(segment->count < HR_LIST_SEGMENT_EDITS_MAX);
+    if (is_new) {
         memmove(range.at + 1, range.at, (size_t)(range.end - range.at) * sizeof(*range.at));
+    } else {
+        account(edits, range.at, -1);
     }
     *range.at = *edit;
-    segment->due_at = segment->count == 0 ? edit->keep_until : hr_min(segment->due_at, edit->keep_until);
-    account(edits, edit, 1);
+    range.at->is_counted = is_live(edit, now);
+    segment->due_at = segment->count == 0 ? due_at(range.at) : hr_min(segment->due_at, due_at(range.at));
+    account(edits, range.at, 1);
     edits->latest = hr_max(edit->version, edits->latest);
+    return true;
 }
 
 static void expire_segment(struct hr_list_edits *edits, uint32_t number, struct hr_wall now)
@@ -149,10 +196,14 @@ static void expire_segment(struct hr_list_edits *edits, uint32_t number, struct 
     uint32_t count = segment->count, kept = 0;
     segment->due_at = HR_LIST_FOREVER;
     for (uint32_t i = 0; i < count; i++) {
+        if (all[i].is_counted && !is_live(&all[i], now)) {
+            all[i].is_counted = false;
+            edits->live_count--;
+        }
         if (all[i].keep_until <= now.ns) {
             account(edits, &all[i], -1);
         } else {
-            segment->due_at = hr_min(segment->due_at, all[i].keep_until);
+            segment->due_at = hr_min(segment->due_at, due_at(&all[i]));
             all[kept++] = all[i];
         }
     }
@@ -173,14 +224,12 @@ static void merge(struct hr_list_edits *edits, const struct hr_list_edit *edit, 
     const struct hr_list_edit *old = find(edits, edit);
     bool is_taken;
     if (old == NULL) {
-        uint32_t count = edits->table.segments[segment_of(edit->id)].count;
-        is_taken = edit->keep_until > now.ns && count < HR_LIST_SEGMENT_EDITS_MAX;
-        edits->table.dropped += edit->keep_until > now.ns && !is_taken;
+        is_taken = edit->keep_until > now.ns;
     } else {
         is_taken = edit->version != old->version ? edit->version > old->version : checksum_of(edit) > checksum_of(old);
     }
-    if (is_taken) {
-        put(edits, edit);
+    if (is_taken && !put(edits, edit, now)) {
+        edits->table.dropped += is_live(edit, now);
     }
 }
 
@@ -197,8 +246,8 @@ static bool is_added(const struct hr_list_edit *edit, struct hr_wall now)
     return edit != NULL && now.ns < edit->added_until && !is_removed(edit, now);
 }
 
-/* A tombstone is the removal of an entry that the list lacked. It still overrides an earlier addition that arrives
- * late. */
+/* The removal of an entry that the list lacked is a tombstone at once. It still overrides an earlier addition that
+ * arrives late. */
 static bool is_in_force(const struct hr_list_edit *edit, struct hr_wall now)
 {
     bool is_tombstone = edit->added_until == 0 && edit->removed_until == 0 && now.ns < edit->keep_until;
@@ -339,8 +388,9 @@ static int64_t covered_until(const struct hr_list_edits *edits, const struct hr_
     return until;
 }
 
-static void apply_one(struct hr_list_edits *edits, const struct hr_list_change *change,
-                      const struct hr_list_entry *entry, int64_t now)
+/* The edit that a change makes of one of its entries. */
+static struct hr_list_edit edit_of(const struct hr_list_edits *edits, const struct hr_list_change *change,
+                                   const struct hr_list_entry *entry, int64_t now)
 {
     struct hr_list_edit edit = key_of(change->list->name, entry);
     const struct hr_list_edit *old = find(edits, &edit);
@@ -361,11 +411,39 @@ static void apply_one(struct hr_list_edits *edits, const struct hr_list_change *
     edit.keep_until =
         hr_max(hr_max(edit.removed_until, edit.added_until), hr_min(undone_until, now + HR_LIST_TOMBSTONE_NS));
     edit.is_unsent = true;
-    put(edits, &edit);
-    edits->table.segments[segment_of(edit.id)].is_unsent = edits->table.has_unsent = true;
+    return edit;
 }
 
-static bool has_room(const struct hr_list_edits *edits, const struct hr_list_change *change)
+static uint32_t count_live(const struct hr_list_edits *edits, uint32_t segment, struct hr_wall now)
+{
+    const struct hr_list_edit *all = edits_of(edits, segment);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < edits->table.segments[segment].count; i++) {
+        count += is_live(&all[i], now);
+    }
+    return count;
+}
+
+/* Every new edit needs a place in its segment, but only a live one counts towards the limit. */
+static bool has_room(const struct hr_list_edits *edits, const struct hr_list_change *change, struct hr_wall now)
+{
+    uint8_t needed[HR_LIVE_SEGMENTS] = {0};
+    uint32_t count = edits->live_count;
+    for (uint32_t i = 0; i < change->entry_count; i++) {
+        const struct hr_list_edit edit = edit_of(edits, change, &change->entries[i], now.ns);
+        const uint32_t segment = segment_of(edit.id);
+        if (is_live(find(edits, &edit), now)) {
+            continue;
+        }
+        if ((is_live(&edit, now) && ++count > HR_LIST_EDITS_MAX) ||
+            count_live(edits, segment, now) + ++needed[segment] > HR_LIST_SEGMENT_EDITS_MAX) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool has_room_without_eviction(const struct hr_list_edits *edits, const struct hr_list_change *change)
 {
     uint8_t needed[HR_LIVE_SEGMENTS] = {0};
     uint32_t count = edits->table.count;
@@ -383,12 +461,17 @@ static bool has_room(const struct hr_list_edits *edits, const struct hr_list_cha
 
 enum hr_err hr_list_edits_apply(struct hr_list_edits *edits, const struct hr_list_change *change, struct hr_wall now)
 {
+    now.ns = hr_clamp_time(now.ns);
     hr_list_edits_expire(edits, now);
-    if (!has_room(edits, change)) {
+    if (!has_room(edits, change, now) || (change->counts_tombstones && !has_room_without_eviction(edits, change))) {
         return HR_E_FULL;
     }
     for (uint32_t i = 0; i < change->entry_count; i++) {
-        apply_one(edits, change, &change->entries[i], hr_clamp_time(now.ns));
+        const struct hr_list_edit edit = edit_of(edits, change, &change->entries[i], now.ns);
+        const bool is_put = put(edits, &edit, now);
+        hr_assert(is_put); /* its segment has a place or a tombstone, and its version is the greatest */
+        (void)is_put;
+        edits->table.segments[segment_of(edit.id)].is_unsent = edits->table.has_unsent = true;
     }
     return HR_OK;
 }

@@ -6,6 +6,10 @@
  * the wall clock, because edits are stored and sent to all regions. The later of two edits of an entry wins, so edits
  * merge in any order.
  *
+ * An edit is live until both times have passed. Then it is a tombstone, which only keeps earlier edits from coming
+ * back. A full segment evicts its oldest tombstone, and never a live edit. That order is the same on every node, so all
+ * end with the same edits.
+ *
  * An edit is encoded, little-endian, as: id 16, spelling 8, version 8, removed until 8, added until 8, keep until 8,
  * list 4, family 1, prefix 1.
  *
@@ -24,7 +28,7 @@
 #include "limiter/policy/list.h"
 #include "limiter/signal/live_table.h"
 
-#define HR_LIST_EDITS_MAX 65536U       /* in all lists together */
+#define HR_LIST_EDITS_MAX 65536U       /* live ones, in all lists together */
 #define HR_LIST_SEGMENT_EDITS_MAX 128U /* twice the average of a full table */
 #define HR_LIST_FOREVER INT64_MAX
 #define HR_LIST_PREFIXES 129
@@ -41,12 +45,14 @@ struct hr_list_edit {
     uint32_t list;                                  /* hash of the list's name */
     uint8_t family_bytes, prefix_bits;              /* 0: a text */
     bool is_unsent;
+    bool is_counted; /* in live_count */
 };
 
 struct hr_list_edits {
     struct hr_live_table table;
     struct hr_list_edit *all; /* HR_LIST_SEGMENT_EDITS_MAX for each segment, sorted by id and spelling */
     uint64_t latest;          /* the greatest version */
+    uint32_t live_count;      /* as of the last hr_list_edits_expire */
     uint32_t text_count;
     uint32_t prefix_counts[2][HR_LIST_PREFIXES]; /* of IPv4 and IPv6 networks, by prefix length */
 };
@@ -57,7 +63,8 @@ struct hr_list_change {
     const struct hr_list_entry *entries;
     uint32_t entry_count;
     bool is_removal;
-    uint64_t ttl_ns; /* 0: forever. At most HR_PERIOD_NS_MAX */
+    uint64_t ttl_ns;        /* 0: forever. At most HR_PERIOD_NS_MAX */
+    bool counts_tombstones; /* towards HR_LIST_EDITS_MAX; set it while a node is below HR_LEVEL_LIST_EVICTION */
 };
 
 void hr_list_edits_init(struct hr_list_edits *edits, struct hr_bump *bump);
@@ -71,7 +78,8 @@ bool hr_list_edits_has(const struct hr_list_edits *edits, const struct hr_list *
 HR_MUST enum hr_err hr_list_edits_apply(struct hr_list_edits *edits, const struct hr_list_change *change,
                                         struct hr_wall now);
 
-/* Drops the edits whose keep_until has passed. O(segments), plus the size of the segments that change. */
+/* Drops the edits whose keep_until has passed, and updates live_count. O(segments), plus the size of the segments that
+ * change. */
 void hr_list_edits_expire(struct hr_list_edits *edits, struct hr_wall now);
 
 /* The numbers of a list's entries that are currently added and removed. O(edits). */

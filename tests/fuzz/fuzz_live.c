@@ -79,7 +79,7 @@ static void edit(struct hr_span text, bool is_removal, struct hr_wall now)
 {
     struct hr_list_entry entry;
     if (hr_list_entry_parse(text, &entry) == HR_OK &&
-        hr_list_edits_apply(&edits, &(struct hr_list_change){&list, &entry, 1, is_removal, 0}, now) == HR_OK) {
+        hr_list_edits_apply(&edits, &(struct hr_list_change){&list, &entry, 1, is_removal, 0, false}, now) == HR_OK) {
         const struct hr_list_probe probe = {.text = entry.text, .address = entry.network};
         bool has = hr_list_edits_has(&edits, &list, &probe, now);
         require(entry.network.family_bytes != 0 || has != is_removal);

@@ -1,5 +1,7 @@
 #include <string.h>
 
+#include "base/feature_level.h"
+#include "gossip/message/protocol_level.h"
 #include "node/admin/admin.h"
 #include "node/admin/limits/limits.h"
 #include "node/admin/lists/lists.h"
@@ -62,16 +64,34 @@ static void log_change(const struct hr_control *control, const struct hr_list_ch
                                  hr_log_uint("ttl_ms", change->ttl_ns / (uint64_t)HR_NS_PER_MS)));
 }
 
+/* `old` is a member that evicts no tombstones, or NULL. */
+static void refuse_as_full(struct hr_packer *out, uint64_t msgid, const struct hr_member *old)
+{
+    if (old != NULL) {
+        refuse(out, msgid, HR_CODE_RESOURCE_EXHAUSTED,
+               "too many list entries were changed at run time; nothing was changed. Undone changes count too until "
+               "node ",
+               hr_span_of(old->name), " is upgraded");
+    } else {
+        hr_pack_failure(out, msgid, HR_CODE_RESOURCE_EXHAUSTED,
+                        "too many list entries were changed at run time; nothing was changed. Give entries a ttl, or "
+                        "put them into the list's file");
+    }
+}
+
 void hr_live_api_change_list(struct hr_control *control, const struct hr_call *call, const struct hr_params *params,
                              struct hr_now now, struct hr_packer *out)
 {
     static struct entries entries;
+    const struct hr_member *old =
+        control->cluster == NULL ? NULL : hr_member_below_level(control->cluster->members, HR_LEVEL_LIST_EVICTION);
     const struct hr_list_change change = {
         .list = hr_policy_list(hr_catalog_set(control->catalog)->policy, params->name),
         .entries = entries.all,
         .entry_count = params->values.count,
         .is_removal = call->method == HR_METHOD_LISTS_REMOVE,
         .ttl_ns = params->ttl_ns,
+        .counts_tombstones = old != NULL,
     };
     if (change.list == NULL) {
         refuse(out, call->msgid, HR_CODE_NOT_FOUND, "the limits file has no list ", params->name, "");
@@ -82,9 +102,7 @@ void hr_live_api_change_list(struct hr_control *control, const struct hr_call *c
     }
     if (hr_list_edits_apply(hr_core_live(control->cores[0])->lists, &change, hr_core_wall(control->cores[0], now)) !=
         HR_OK) {
-        hr_pack_failure(out, call->msgid, HR_CODE_RESOURCE_EXHAUSTED,
-                        "too many list entries were changed at run time; nothing was changed. Give entries a ttl, or "
-                        "put them into the list's file");
+        refuse_as_full(out, call->msgid, old);
         return;
     }
     log_change(control, &change);

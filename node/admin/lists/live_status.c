@@ -45,7 +45,7 @@ void hr_pack_lists_status(struct hr_core *first, const struct hr_policy *policy,
         return;
     }
     struct hr_map map = hr_map_begin(out);
-    hr_map_add_number(&map, "edits", edits->table.count);
+    hr_map_add_number(&map, "edits", edits->live_count);
     hr_map_add_number(&map, "edits_max", HR_LIST_EDITS_MAX);
     hr_pack_array(hr_map_add(&map, "by_list"), policy->list_count);
     for (uint32_t i = 0; i < policy->list_count; i++) {

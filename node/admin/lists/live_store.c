@@ -37,16 +37,19 @@ static struct hr_span encode_segment(struct hr_live_table *table, uint32_t numbe
     return (struct hr_span){(const char *)payload, out.used};
 }
 
-/* As many segments as fit. */
-static void put_table(struct hr_live_table *table, enum hr_record_kind kind, struct hr_store_batch *batch)
+/* As many segments as fit. The next batch continues at *next, so that steady changes starve no segment. */
+static void put_table(struct hr_live_table *table, enum hr_record_kind kind, uint32_t *next,
+                      struct hr_store_batch *batch)
 {
-    for (uint32_t i = 0; table->has_unsaved && i < HR_LIVE_SEGMENTS; i++) {
+    for (uint32_t step = 0; table->has_unsaved && step < HR_LIVE_SEGMENTS; step++) {
+        const uint32_t i = (*next + step) % HR_LIVE_SEGMENTS;
         if (!table->segments[i].is_unsaved) {
             continue;
         }
         const struct hr_store_key key = hr_store_key_of_number(kind, i);
         const struct hr_span payload = encode_segment(table, i);
         if ((payload.bytes == 0 ? hr_batch_delete(batch, &key) : hr_batch_put(batch, &key, payload)) != HR_OK) {
+            *next = i;
             return;
         }
         table->segments[i].is_unsaved = false;
@@ -54,10 +57,10 @@ static void put_table(struct hr_live_table *table, enum hr_record_kind kind, str
     table->has_unsaved = false;
 }
 
-static void put_unsaved(const struct hr_control *control, struct hr_store_batch *batch)
+static void put_unsaved(struct hr_control *control, struct hr_store_batch *batch)
 {
     for (size_t k = 0; k < TABLES; k++) {
-        put_table(table_of(control, table_kinds[k]), table_kinds[k], batch);
+        put_table(table_of(control, table_kinds[k]), table_kinds[k], &control->live.next_segments[k], batch);
     }
 }
 

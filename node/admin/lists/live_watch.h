@@ -8,9 +8,10 @@
 
 /* Zero-filled at start. */
 struct hr_live_watch {
-    hr_ns save_at;           /* nothing is saved before this, unless somebody waits for it */
-    uint64_t saved_signals;  /* a hash of their versions */
-    uint64_t store_failures; /* as last seen */
+    hr_ns save_at;             /* nothing is saved before this, unless somebody waits for it */
+    uint64_t saved_signals;    /* a hash of their versions */
+    uint64_t store_failures;   /* as last seen */
+    uint32_t next_segments[2]; /* of the list edits and the overrides: where the last batch was full */
     struct {
         uint64_t id;
         uint32_t state;

@@ -64,8 +64,9 @@ static int tear_down(void **unused)
 static void change(struct hr_list_edits *changed, const char *text, bool is_removal, uint64_t ttl_ns)
 {
     const struct hr_list_entry entry = entry_of(text);
-    assert_int_equal(hr_list_edits_apply(changed, &(struct hr_list_change){&list, &entry, 1, is_removal, ttl_ns}, now),
-                     HR_OK);
+    assert_int_equal(
+        hr_list_edits_apply(changed, &(struct hr_list_change){&list, &entry, 1, is_removal, ttl_ns, false}, now),
+        HR_OK);
 }
 
 static void add(const char *text, uint64_t ttl_ns)
@@ -234,6 +235,115 @@ static void a_full_table_takes_all_or_nothing(void **state)
     assert_int_equal(edits.table.count, 3);
 }
 
+#define ROUND 60000U
+#define CALL 32U /* divides ROUND and HR_LIST_EDITS_MAX */
+
+/* Changes the values of one round, until a call is refused. Returns how many were taken. */
+static uint32_t change_round(struct hr_list_edits *changed, uint32_t round, struct hr_list_change how)
+{
+    for (uint32_t first = 0; first < ROUND; first += CALL) {
+        char texts[CALL][32];
+        struct hr_list_entry entries[CALL];
+        for (uint32_t i = 0; i < CALL; i++) {
+            (void)snprintf(texts[i], sizeof(texts[i]), "r%u-%u", round, first + i);
+            entries[i] = entry_of(texts[i]);
+        }
+        const struct hr_list_change call = {&list, entries, CALL, how.is_removal, how.ttl_ns, how.counts_tombstones};
+        if (hr_list_edits_apply(changed, &call, now) != HR_OK) {
+            return first;
+        }
+    }
+    return ROUND;
+}
+
+static const struct hr_list_change ban = {0}, lift = {.is_removal = true};
+
+static uint32_t banned_of(uint32_t round)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < ROUND; i++) {
+        char text[32];
+        (void)snprintf(text, sizeof(text), "r%u-%u", round, i);
+        count += has(text);
+    }
+    return count;
+}
+
+/* One exchange in each direction makes the tables equal, so nothing is left to hand back and forth. */
+static void assert_converged_after_exchange(void)
+{
+    copy(&other, &edits);
+    copy(&edits, &other);
+    for (uint32_t i = 0; i < HR_LIVE_SEGMENTS; i++) {
+        assert_int_equal(edits.table.segments[i].checksum, other.table.segments[i].checksum);
+    }
+    assert_int_equal(edits.live_count, other.live_count);
+    assert_int_equal(edits.table.dropped + other.table.dropped, 0);
+}
+
+static void lifted_bans_leave_room_and_two_tables_agree(void **state)
+{
+    (void)state;
+    add("for-good", 0);
+    add("for-an-hour", HOUR);
+    drop("k7", 0);
+    for (uint32_t round = 0; round < 5; round++) {
+        assert_int_equal(change_round(&edits, round, ban), ROUND);
+        assert_converged_after_exchange();
+        assert_int_equal(edits.live_count, ROUND + 3);
+        assert_int_equal(change_round(&other, round, lift), ROUND);
+        assert_converged_after_exchange();
+        assert_int_equal(edits.live_count, 3);
+    }
+    assert_int_equal(edits.table.count, HR_LIVE_SEGMENTS * HR_LIST_SEGMENT_EDITS_MAX);
+    assert_true(has("for-good") && has("for-an-hour") && !has("k7") && !has("r4-0"));
+}
+
+static void only_live_edits_count_towards_the_limit(void **state)
+{
+    (void)state;
+    assert_int_equal(change_round(&edits, 0, ban), ROUND);
+    assert_int_equal(change_round(&edits, 0, (struct hr_list_change){.ttl_ns = HOUR}), ROUND);
+    assert_int_equal(change_round(&edits, 1, ban), HR_LIST_EDITS_MAX - ROUND);
+    drop("never-banned", 0);
+    now.ns += HOUR; /* round 0 is now tombstones, which keep its permanent bans from coming back */
+    assert_int_equal(change_round(&edits, 2, ban), ROUND);
+    assert_int_equal(edits.live_count, HR_LIST_EDITS_MAX);
+    assert_int_equal(change_round(&edits, 0, ban), 0);
+}
+
+static void tombstones_count_beside_an_older_node(void **state)
+{
+    (void)state;
+    const struct hr_list_change old_ban = {.counts_tombstones = true};
+    assert_int_equal(change_round(&edits, 0, old_ban), ROUND);
+    assert_int_equal(change_round(&edits, 0, (struct hr_list_change){.is_removal = true, .counts_tombstones = true}),
+                     ROUND);
+    assert_int_equal(change_round(&edits, 1, old_ban), HR_LIST_EDITS_MAX - ROUND);
+    assert_int_equal(change_round(&edits, 0, old_ban), ROUND);
+}
+
+/* The other table misses the lifts of round 0. */
+static void a_node_that_was_away_revives_no_ban_of_80000_values_and_evicts_none(void **state)
+{
+    (void)state;
+    assert_int_equal(change_round(&edits, 0, ban), ROUND);
+    copy(&edits, &other);
+    assert_int_equal(change_round(&edits, 0, lift), ROUND);
+    for (uint32_t i = ROUND; i < 80000; i++) {
+        char text[16];
+        (void)snprintf(text, sizeof(text), "u%u", i);
+        drop(text, 0);
+    }
+    copy(&other, &edits);
+    assert_int_equal(banned_of(0), 0);
+
+    assert_int_equal(change_round(&edits, 1, ban), ROUND);
+    copy(&other, &edits);
+    assert_int_equal(banned_of(1), ROUND);
+    assert_in_range(banned_of(0), 1, ROUND - 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -247,6 +357,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_node_that_was_away_brings_nothing_back, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_later_edit_wins_over_a_clock_that_is_ahead, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_table_takes_all_or_nothing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(lifted_bans_leave_room_and_two_tables_agree, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_live_edits_count_towards_the_limit, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(tombstones_count_beside_an_older_node, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_node_that_was_away_revives_no_ban_of_80000_values_and_evicts_none, set_up,
+                                        tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
