@@ -12,6 +12,10 @@
  *   an absence        of a node. It may hold journal entries for any counter
  *   a forgotten node  An operator has said that it will not return, so no absence waits for it
  *
+ * A node that will not return is written off. The failover's incident bounds what it takes with it, if its absence is
+ * bounded and its partitions were taken over with complete copies (docs/internals/adr/0088-a-lost-node-is-brief.md).
+ * Both are recorded when they hold, so a missing record means a loss.
+ *
  * Thread: the limiter's. Functions that write the table need the node's other workers to be paused. Pure. Memory: the
  * struct, zero-filled. */
 #ifndef HR_LIMITER_MEMORY_ESTIMATES_H
@@ -56,6 +60,7 @@ struct hr_estimates {
     bool has_majority;   /* so the table reaches other nodes */
     bool is_unsettled;   /* a node of the region is away, or has something to deliver */
     bool awaits_charges; /* and that may raise a counter */
+    bool is_replacement; /* it has joined with an empty store as a member, and that is not marked or written off yet */
     /* A node of 0.2.0 reads no incidents, so a brief fault is also marked as a loss where such a node may look. */
     bool has_old_member, has_old_member_here;
     hr_refund_deferrer *defer_refund;
@@ -159,13 +164,30 @@ void hr_estimates_open_failover(struct hr_estimates *estimates, uint32_t partiti
 void hr_estimates_mix_failover(struct hr_estimates *estimates, uint32_t partition);
 void hr_estimates_close_failover(struct hr_estimates *estimates, uint32_t partition);
 
+/* Records that the open failover began with a complete copy: one that lacks at most the former owner's last second. */
+void hr_estimates_note_copy(struct hr_estimates *estimates, uint32_t partition);
+
+/* True if a failover of the partition is open, and has no such record. */
+bool hr_estimates_lacks_copy(const struct hr_estimates *estimates, uint32_t partition);
+
+/* The Unix second of the region's last write-off; 0: there was none. */
+int64_t hr_estimates_written_off_at(const struct hr_estimates *estimates);
+
+/* Marks the partition as a loss if its open failover began without a complete copy, and may await a node that was
+ * written off. Only the partition's holder is sure to have the records for that. */
+void hr_estimates_judge_failover(struct hr_estimates *estimates, uint32_t partition);
+
 struct hr_absence {
     uint64_t member;
     bool is_of_region;
     struct hr_case state;
+    bool is_bounded; /* see hr_estimates_bound_absence */
 };
 
 void hr_estimates_open_absence(struct hr_estimates *estimates, uint64_t member, uint32_t version);
+
+/* Records that the member's absence of that version is bounded: all of its journal dates from the incident. */
+void hr_estimates_bound_absence(struct hr_estimates *estimates, uint64_t member, uint32_t version);
 
 /* Finds the next open absence, of any region. *cursor is 0 at first. False: there is none. */
 bool hr_estimates_next_absence(const struct hr_estimates *estimates, uint32_t *cursor, struct hr_absence *ret_absence);
@@ -173,8 +195,13 @@ bool hr_estimates_next_absence(const struct hr_estimates *estimates, uint32_t *c
 /* Closes the absence that was found last. is_lost: the node's journal is gone, so all of its region is marked. */
 void hr_estimates_close_absence(struct hr_estimates *estimates, uint32_t cursor, bool is_lost);
 
-/* Marks all of the member's region. The case stays open unless the member runs again, and closes it. */
-void hr_estimates_open_forgotten(struct hr_estimates *estimates, uint64_t region, uint64_t member);
+/* Closes the absence that was found last, of a node whose store is gone. Unless the absence is bounded, all of its
+ * region is marked. */
+void hr_estimates_write_off_absence(struct hr_estimates *estimates, uint32_t cursor);
+
+/* Marks all of the member's region, unless its absence was written off. The case stays open unless the member runs
+ * again, and closes it. */
+void hr_estimates_open_forgotten(struct hr_estimates *estimates, uint64_t region, uint64_t member, bool is_written_off);
 bool hr_estimates_is_forgotten(const struct hr_estimates *estimates, uint64_t member);
 void hr_estimates_close_forgotten(struct hr_estimates *estimates, uint64_t member);
 

@@ -54,7 +54,8 @@ struct hr_shard {
     uint32_t doublings; /* a batch of this flush has 1 << doublings slices (shard_store.c) */
     hr_ns sent_at;      /* when the batch in flight was handed out */
     hr_ns flush_interval_ns, flush_at, debts_at, raises_at, store_pause_until;
-    hr_ns changed_since, sent_since; /* oldest change not yet in a batch, and in the batch in flight; 0: none */
+    hr_ns changed_since, sent_since;     /* oldest change not yet in a batch, and in the batch in flight; 0: none */
+    hr_ns uncopied_since, copying_since; /* likewise, but a batch that fails has still reached the standbys */
     hr_ns tick_at;
     struct hr_observers observers;
     struct hr_meter meter;

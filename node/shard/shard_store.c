@@ -32,6 +32,9 @@ void hr_shard_note_change(struct hr_shard *shard, hr_ns now)
     if (shard->saves && shard->changed_since == 0) {
         shard->changed_since = now;
     }
+    if (shard->saves && shard->uncopied_since == 0) {
+        shard->uncopied_since = now;
+    }
 }
 
 /* True if the largest record fits. Check this first: a change taken out of the limiter must not be lost. */
@@ -144,7 +147,8 @@ static void drain_changes(struct hr_shard *shard, struct hr_now now, bool force)
     if (is_all) { /* otherwise the rest goes as soon as this batch is stored */
         shard->flush_at = now.steady + shard->flush_interval_ns;
         shard->sent_since = shard->changed_since;
-        shard->changed_since = 0;
+        shard->copying_since = shard->uncopied_since;
+        shard->changed_since = shard->uncopied_since = 0;
         shard->batch_ends_compaction = shard->log->is_compacting && !hr_limiter_is_refreshing(shard->limiter);
     }
 }
@@ -215,7 +219,7 @@ const struct hr_store_batch *hr_shard_next_batch(struct hr_shard *shard, struct 
         return NULL;
     }
     if (shard->batch.count == 0) {
-        shard->sent_since = 0;
+        shard->sent_since = shard->copying_since = 0;
         end_compaction(shard);
         return NULL;
     }
@@ -308,6 +312,7 @@ void hr_shard_persisted(struct hr_shard *shard, uint64_t ticket, enum hr_err err
     }
     hr_assert(shard->batch.count > 0);
     shard->in_flight = false;
+    shard->copying_since = 0;
     note_pace(shard, now.steady);
     hr_limiter_finish_raises(shard->limiter, err == HR_OK, now.steady);
     hr_replies_end_save(&shard->replies, err == HR_OK);
@@ -328,6 +333,14 @@ hr_ns hr_shard_oldest_change(const struct hr_shard *shard, hr_ns now)
         return shard->sent_since;
     }
     return shard->changed_since == 0 ? now : shard->changed_since;
+}
+
+hr_ns hr_shard_oldest_uncopied(const struct hr_shard *shard, hr_ns now)
+{
+    if (shard->copying_since != 0) {
+        return shard->copying_since;
+    }
+    return shard->uncopied_since == 0 ? now : shard->uncopied_since;
 }
 
 /* --- at start --- */

@@ -66,6 +66,11 @@ static bool may_have_shares(const struct hr_ownership *ownership)
     return ownership->has_shares || ownership->view.is_behind;
 }
 
+static bool is_next_map(const struct hr_view *view, const struct hr_partition_map *map)
+{
+    return map->cluster_id == view->map.cluster_id && map->version == view->map.version + 1;
+}
+
 static bool is_among_members(const struct hr_view *view, const struct hr_partition_map *map)
 {
     return map->count > 1 && hr_partition_map_find(map, view->self_id) != HR_NODE_NONE;
@@ -77,6 +82,21 @@ static bool is_unconfirmed(const struct hr_view *view, const struct hr_partition
     const bool stays =
         view->is_unconfirmed && map->version / HR_MAP_ERA_VERSIONS == view->map.version / HR_MAP_ERA_VERSIONS;
     return (stays || is_foreign(view, map)) && is_among_members(view, map);
+}
+
+/* True if this node is the standby of a partition whose owner has kept the copy current until it fell silent, and had
+ * all counts itself. Nobody knows who last held a partition that was moving, or under a map that this node missed. */
+static bool has_complete_copy(const struct hr_ownership *ownership, const struct hr_partition_map *next, uint32_t p)
+{
+    const struct hr_view *view = &ownership->view;
+    const struct hr_holdings *holdings = &ownership->holdings;
+    const struct hr_assignment *old = &view->map.assignments[p];
+    if (!is_next_map(view, next) || hr_assignment_is_moving(old) || old->standby != view->self) {
+        return false;
+    }
+    const struct hr_peer *owner = hr_view_peer(view, old->owner);
+    return holdings->has_copy[p] && owner != NULL && ownership->heartbeats.exposures[owner->slot].has_current_copies &&
+           !hr_estimates_lacks_copy(hr_limiter_estimates(holdings->limiters[0]), p);
 }
 
 static void adopt_parts(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
@@ -92,28 +112,47 @@ static void adopt_parts(struct hr_ownership *ownership, const struct hr_partitio
         hr_recovery_review(recovery, map, p, change.will_hold);
         change.will_merge = hr_recovery_keeps(recovery, p);
         hr_succession_adopt(&ownership->successions[p], &ownership->holdings, map, p, change);
+        const bool is_copied =
+            change.will_hold && !hr_holdings_has(&ownership->holdings, p) && has_complete_copy(ownership, map, p);
         hr_holdings_adopt(&ownership->holdings, map, p, part, now);
+        if (is_copied) {
+            hr_estimates_note_copy(hr_limiter_estimates(ownership->holdings.limiters[0]), p);
+        }
     }
 }
 
 /* Marks all usage if this node lost its store, and so its journal, or joins a separately founded region, whose counts
- * merge only by maximum. Opens an absence for each evicted node, which may have journal entries. */
-static void note_losses(const struct hr_ownership *ownership, const struct hr_partition_map *map)
+ * merge only by maximum. If it has come with an empty store, the core judges that once it knows the region's marks. */
+static void note_lost_store(const struct hr_ownership *ownership, const struct hr_partition_map *map)
 {
     const struct hr_view *view = &ownership->view;
     struct hr_estimates *estimates = hr_limiter_estimates(ownership->holdings.limiters[0]);
-    const bool is_same_cluster = map->cluster_id == view->map.cluster_id;
-    bool is_lost = view->has_lost_store || (is_foreign(view, map) && is_among_members(view, map));
-    for (uint32_t i = 0; i < ownership->holdings.worker_count && view->map.cluster_id != 0 && !is_same_cluster; i++) {
-        is_lost |= hr_limiter_usage(ownership->holdings.limiters[i]).counters > 0;
+    const bool had_map = view->map.cluster_id != 0, is_same_cluster = map->cluster_id == view->map.cluster_id;
+    const bool is_lost = view->has_lost_store || (is_foreign(view, map) && is_among_members(view, map));
+    bool has_counters = false;
+    for (uint32_t i = 0; i < ownership->holdings.worker_count && !is_same_cluster; i++) {
+        has_counters |= hr_limiter_usage(ownership->holdings.limiters[i]).counters > 0;
     }
-    if (is_lost) {
+    estimates->is_replacement |= is_lost && !had_map && !has_counters;
+    if ((is_lost && !estimates->is_replacement) || (had_map && has_counters)) {
         hr_estimates_mark_partition(estimates, HR_ALL_PARTITIONS, HR_CAUSE_LOST_STORE);
     }
-    for (uint8_t node = 0; is_same_cluster && map->version == view->map.version + 1 && node < view->map.count; node++) {
+}
+
+/* Opens an absence for each evicted node, which may have journal entries. */
+static void note_evictions(const struct hr_ownership *ownership, const struct hr_partition_map *map)
+{
+    const struct hr_view *view = &ownership->view;
+    struct hr_estimates *estimates = hr_limiter_estimates(ownership->holdings.limiters[0]);
+    for (uint8_t node = 0; is_next_map(view, map) && node < view->map.count; node++) {
         const struct hr_peer *peer = hr_view_peer(view, node);
-        if ((map->evicted & hr_node_bit(node)) != 0 &&
-            (peer == NULL || hr_view_level(view, peer) >= HR_LEVEL_JOURNAL)) {
+        if ((map->evicted & hr_node_bit(node)) == 0) {
+            continue;
+        }
+        if (peer != NULL && ownership->heartbeats.exposures[peer->slot].had_no_backlog) {
+            hr_estimates_bound_absence(estimates, peer->id, (uint32_t)map->version);
+        }
+        if (peer == NULL || hr_view_level(view, peer) >= HR_LEVEL_JOURNAL) {
             hr_estimates_open_absence(estimates, view->map.members[node], (uint32_t)map->version);
         }
     }
@@ -132,7 +171,8 @@ void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partitio
         view->first_version = (uint32_t)map->version;
     }
     ownership->eviction_due_at = now + EVICTION_WAIT_NS;
-    note_losses(ownership, map);
+    note_lost_store(ownership, map);
+    note_evictions(ownership, map);
     adopt_parts(ownership, map, now);
     hr_voter_end_ballot(&ownership->voter, map, now);
     ownership->grants.self_granted = INT64_MAX;

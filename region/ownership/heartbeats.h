@@ -26,6 +26,12 @@ struct hr_heartbeats {
         struct hr_heard window_clock; /* of this window only */
         uint32_t window_count;
     } peers[HR_REGION_NODES_MAX];
+    hr_ns copied_until; /* see hr_ownership_note_copied */
+    /* What each peer has said while in contact. Both are false below HR_LEVEL_WRITE_OFF. */
+    struct hr_peer_exposure {
+        bool has_current_copies; /* the last time: this node's copies of its partitions do not lag */
+        bool had_no_backlog;     /* at any time: so its journal has nothing from before this node's start */
+    } exposures[HR_REGION_NODES_MAX];
 };
 
 /* The stamps of a peer that has not been heard in that boot. */

@@ -18,6 +18,7 @@
 #define MORE_SINGLE_OWNER 16U
 #define MORE_RELAY 32U
 #define MORE_WAITING 64U
+#define MORE_COPIES_LAG 128U
 
 size_t hr_heartbeat_encode(const struct hr_heartbeat *heartbeat, uint8_t out[HR_HEARTBEAT_BYTES_MAX])
 {
@@ -25,7 +26,7 @@ size_t hr_heartbeat_encode(const struct hr_heartbeat *heartbeat, uint8_t out[HR_
     bool is_starting = heartbeat->cluster_id == 0 ? heartbeat->is_discovering : heartbeat->is_recovering;
     uint32_t more = heartbeat->backlog | (heartbeat->wanted_layout == HR_LAYOUT_SINGLE_OWNER ? MORE_SINGLE_OWNER : 0) |
                     (heartbeat->offers_relay ? MORE_RELAY : 0) | (heartbeat->is_waiting ? MORE_WAITING : 0) |
-                    (uint32_t)heartbeat->store << MORE_STORE_SHIFT;
+                    (heartbeat->copies_lag ? MORE_COPIES_LAG : 0) | (uint32_t)heartbeat->store << MORE_STORE_SHIFT;
     uint32_t flags = (heartbeat->hears_receiver ? FLAG_HEARS : 0) | (heartbeat->is_leaving ? FLAG_LEAVING : 0) |
                      (heartbeat->held != NULL ? FLAG_HELD : 0) | (heartbeat->is_stuck ? FLAG_STUCK : 0) |
                      (heartbeat->is_mute ? FLAG_MUTE : 0) | (heartbeat->has_lease ? FLAG_LEASE : 0) |
@@ -81,9 +82,9 @@ enum hr_err hr_heartbeat_decode(struct hr_span body, struct hr_heartbeat *ret_he
     heartbeat.store = (enum hr_store_state)((more & MORE_STORE) >> MORE_STORE_SHIFT);
     heartbeat.offers_relay = (more & MORE_RELAY) != 0;
     heartbeat.is_waiting = (more & MORE_WAITING) != 0;
+    heartbeat.copies_lag = (more & MORE_COPIES_LAG) != 0;
     heartbeat.wanted_layout = (more & MORE_SINGLE_OWNER) != 0 ? HR_LAYOUT_SINGLE_OWNER : HR_LAYOUT_SPREAD;
     bool is_known = version == HEARTBEAT_VERSION && ((flags & FLAG_MORE) != 0) == (more != 0) &&
-                    (more & ~(MORE_BACKLOG | MORE_STORE | MORE_SINGLE_OWNER | MORE_RELAY | MORE_WAITING)) == 0 &&
                     (more & MORE_STORE) != MORE_STORE && heartbeat.boot != 0;
     bool has_map = (heartbeat.cluster_id != 0) == (heartbeat.version != 0);
     if (!hr_le_is_at_end(&reader) || !is_known || !has_map || !is_time(heartbeat.stamp) ||

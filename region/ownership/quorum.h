@@ -51,6 +51,7 @@ struct hr_heartbeat {
     enum hr_layout wanted_layout; /* protocol level 4 */
     bool offers_relay;            /* protocol level 4: see hub.h */
     enum hr_store_state store;    /* protocol level 5 */
+    bool copies_lag;              /* protocol level 6: the receiver's copies may lack changes that are a second old */
     uint64_t granted_boot;        /* of the receiver; 0: nothing was granted */
     hr_ns granted;                /* the receiver's stamp */
     uint64_t cluster_id, version; /* of the sender's partition map; 0: it has none */

@@ -37,6 +37,7 @@ struct hr_migration {
         struct hr_incoming in;
         bool has_given, has_copied; /* no partition is left to hand over, or to copy */
         hr_ns give_at, copy_at;     /* when the pauses earned by hand-overs and by full copies end */
+        uint64_t last_copy;         /* the number of the message that ended the last full copy; 0: none */
         uint64_t unpinned;          /* the unpinning that must be stored first (hr_save_marks); 0: none */
         hr_ns unpinned_at;
         bool is_store_slow; /* storing the last unpinning took longer than SLOW_STORE_NS */
@@ -61,6 +62,9 @@ void hr_migration_lose_copies(struct hr_migration *migration, const struct hr_pe
 
 /* The peer asks for a full copy of one partition. */
 void hr_migration_resend(struct hr_migration *migration, const struct hr_peer *peer, uint32_t partition);
+
+/* True if the peer has acknowledged all full copies that it is due. */
+bool hr_migration_has_copied(const struct hr_migration *migration, const struct hr_peer *peer);
 
 /* Queues as much as the peer's stream and the pacing allow. */
 void hr_migration_pump(struct hr_migration *migration, const struct hr_peer *peer, struct hr_now now);

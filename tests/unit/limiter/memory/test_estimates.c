@@ -254,6 +254,83 @@ static void an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_l
     assert_int_equal(accuracy(&us, ann, false), HR_ACCURACY_EXACT);
 }
 
+/* By a node of that region or of another. */
+static void write_off(struct hr_estimates *by)
+{
+    struct hr_absence absence;
+    uint32_t cursor = 0;
+    assert_true(hr_estimates_next_absence(by, &cursor, &absence));
+    hr_estimates_write_off_absence(by, cursor);
+}
+
+static void a_bounded_absence_is_written_off_as_one_incident(void **state)
+{
+    (void)state;
+    struct hr_incident incident;
+    hr_estimates_bound_absence(&eu, 42, 3);
+    hr_estimates_open_absence(&eu, 42, 3);
+    pass_s(100);
+    write_off(&us);
+    hr_estimates_open_forgotten(&us, eu.region, 42, true);
+    assert_int_equal(accuracy(&eu, ann, false), HR_ACCURACY_BRIEF);
+    assert_int_equal(accuracy(&us, ann, true), HR_ACCURACY_BRIEF);
+    assert_int_equal(accuracy(&us, ann, false), HR_ACCURACY_EXACT);
+    assert_int_equal(accuracy_between(0, NOW_S - DAY_S), HR_ACCURACY_EXACT);
+    assert_false(find_incident(HR_CAUSE_LOST_STORE, &incident));
+    assert_true(find_incident(HR_CAUSE_FAILOVER, &incident));
+    assert_true(incident.start_s == NOW_S && incident.end_s == NOW_S + 100);
+}
+
+/* An earlier release records no bound. */
+static void an_absence_without_its_own_bound_is_written_off_as_a_loss(void **state)
+{
+    for (int has_earlier_bound = 0; has_earlier_bound < 2; has_earlier_bound++) {
+        if (has_earlier_bound) {
+            hr_estimates_bound_absence(&eu, 42, 2);
+        }
+        hr_estimates_open_absence(&eu, 42, 3);
+        write_off(&eu);
+        assert_int_equal(accuracy(&eu, ann, false), HR_ACCURACY_LOSS);
+        (void)tear_down(state);
+        (void)set_up(state);
+    }
+}
+
+static enum hr_accuracy judged(uint32_t partition)
+{
+    hr_estimates_judge_failover(&eu, partition);
+    hr_estimates_commit(&eu);
+    return accuracy(&eu, counter_of(partition, 1), false);
+}
+
+/* Partition 1 had a copy, 2 had none, 3 had one only for the first of two failovers, and 4 was merged. */
+static void a_write_off_is_a_loss_for_the_partitions_that_lacked_a_copy(void **state)
+{
+    (void)state;
+    for (uint32_t p = 1; p <= 4; p++) {
+        hr_estimates_open_failover(&eu, p, 1);
+    }
+    hr_estimates_note_copy(&eu, 1);
+    hr_estimates_note_copy(&eu, 3);
+    hr_estimates_open_failover(&eu, 3, 2);
+    hr_estimates_close_failover(&eu, 4);
+    assert_int_equal(judged(2), HR_ACCURACY_PENDING);
+    hr_estimates_bound_absence(&eu, 42, 3);
+    hr_estimates_open_absence(&eu, 42, 3);
+    pass_s(DAY_S);
+    write_off(&eu);
+    for (uint32_t p = 0; p <= 4; p++) {
+        assert_int_equal(judged(p) == HR_ACCURACY_LOSS, p == 2 || p == 3);
+    }
+
+    pass_s(1);
+    hr_estimates_open_failover(&eu, 8, 3);
+    assert_int_equal(judged(8), HR_ACCURACY_LOSS);
+    pass_s(DAY_S);
+    hr_estimates_open_failover(&eu, 9, 4);
+    assert_int_equal(judged(9), HR_ACCURACY_PENDING);
+}
+
 /* Takes the unsent entries, as the exchange does, and returns their number. */
 static uint32_t send_changes(void)
 {
@@ -363,6 +440,9 @@ int main(void)
         TEST(mixing_ends_a_nested_failover_of_the_last_release),
         TEST(a_failover_is_mixed_only_if_it_meets_another),
         TEST(an_absent_node_marks_loose_caps_everywhere_and_its_region_if_it_is_lost),
+        TEST(a_bounded_absence_is_written_off_as_one_incident),
+        TEST(an_absence_without_its_own_bound_is_written_off_as_a_loss),
+        TEST(a_write_off_is_a_loss_for_the_partitions_that_lacked_a_copy),
         TEST(the_marks_of_an_absence_are_sent_again_with_its_end),
         TEST(a_reset_marks_its_counter_only_in_an_unsettled_region_or_just_before),
         TEST(resets_of_other_counters_mark_few),

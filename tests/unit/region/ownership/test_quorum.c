@@ -152,6 +152,18 @@ static void a_heartbeat_has_one_of_three_states_of_the_store(void **state)
     assert_int_equal(hr_heartbeat_decode((struct hr_span){(char *)bytes, 59}, &read), HR_E_CORRUPT);
 }
 
+static void a_heartbeat_says_whether_copies_lag(void **state)
+{
+    (void)state;
+    uint8_t bytes[HR_HEARTBEAT_BYTES_MAX];
+    struct hr_heartbeat heartbeat = a_heartbeat(NULL), read;
+    heartbeat.copies_lag = true;
+    assert_int_equal(hr_heartbeat_encode(&heartbeat, bytes), 59);
+    assert_int_equal(bytes[58], 128);
+    assert_int_equal(hr_heartbeat_decode((struct hr_span){(char *)bytes, 59}, &read), HR_OK);
+    assert_true(read.copies_lag);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -161,6 +173,7 @@ int main(void)
         cmocka_unit_test(a_heartbeat_is_these_bytes),
         cmocka_unit_test(a_heartbeat_comes_back_and_no_part_of_it_does),
         cmocka_unit_test(a_heartbeat_has_one_of_three_states_of_the_store),
+        cmocka_unit_test(a_heartbeat_says_whether_copies_lag),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
