@@ -17,6 +17,16 @@ set_tests_properties(region/accuracy PROPERTIES RUN_SERIAL ON)
 set_tests_properties(region/caps region/changes region/usage_faults PROPERTIES COST 100)
 headroom_label(slow region/journal region/memory region/strangers)
 
+# A node is lost for good.
+function(add_replacement_test name part labels)
+  add_test(NAME region/replacement${name}
+           COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_replacement.py"
+                   "$<TARGET_FILE_DIR:headroomd>" ${part})
+  set_tests_properties(region/replacement${name} PROPERTIES LABELS "${labels}" TIMEOUT 600)
+endfunction()
+add_replacement_test("" Replacement region)
+add_replacement_test(_other_ways OtherWays "region;slow")
+
 # One link between regions is dead.
 function(add_dead_link_test name part labels)
   add_test(NAME region/dead_link${name}
