@@ -57,12 +57,12 @@ static enum hr_accuracy accuracy_from(uint32_t node, int64_t from_s)
 }
 
 /* The periods that have begun are marked, and later ones are not. */
-static void assert_written_off(int64_t since_s)
+static void assert_written_off(int64_t since_s, enum hr_accuracy accuracy)
 {
     run_ms(5000);
     for (uint32_t i = 0; i < LOST; i++) {
         assert_int_equal(away_at(i), 0);
-        assert_int_equal(accuracy_from(i, since_s), HR_ACCURACY_LOSS);
+        assert_int_equal(accuracy_from(i, since_s), accuracy);
         assert_int_equal(accuracy_from(i, region.now.wall.ns / HR_NS_PER_S + 1), HR_ACCURACY_EXACT);
         assert_int_equal(hr_ownership_map(hr_core_ownership(region.nodes[i].sim.core))->count, 2);
     }
@@ -83,7 +83,7 @@ static void a_node_is_forgotten_before_its_eviction(void **state)
     run_ms(500);
     assert_true(accuracy_from(0, at_s) == HR_ACCURACY_LOSS && accuracy_from(1, at_s) == HR_ACCURACY_LOSS);
     drop_between_others(0);
-    assert_written_off(at_s);
+    assert_written_off(at_s, HR_ACCURACY_LOSS);
 }
 
 static void the_others_restart_between_forgetting_and_eviction(void **state)
@@ -94,7 +94,7 @@ static void the_others_restart_between_forgetting_and_eviction(void **state)
     const int64_t at_s = forget_lost();
     restart_others();
     drop_between_others(0);
-    assert_written_off(at_s);
+    assert_written_off(at_s, HR_ACCURACY_LOSS);
 }
 
 static void a_node_that_nobody_remembers_is_forgotten(void **state)
@@ -107,7 +107,20 @@ static void a_node_that_nobody_remembers_is_forgotten(void **state)
     run_ms(3000);
     assert_int_equal(away_at(0), 1);
     assert_int_equal(forget("eu-9"), HR_E_NOT_FOUND);
-    assert_written_off(forget_lost());
+    assert_written_off(forget_lost(), HR_ACCURACY_BRIEF);
+}
+
+/* Nobody can tell how old its journal was. */
+static void a_node_that_is_evicted_by_others_that_never_heard_it_is_a_loss(void **state)
+{
+    (void)state;
+    choose_at("monthly", 0, 1);
+    lose_without_eviction();
+    restart_others();
+    drop_between_others(0);
+    run_ms(8000);
+    assert_int_equal(away_at(0), 1);
+    assert_written_off(forget_lost(), HR_ACCURACY_LOSS);
 }
 
 static void a_forgotten_node_that_has_returned_is_awaited_again(void **state)
@@ -116,7 +129,7 @@ static void a_forgotten_node_that_has_returned_is_awaited_again(void **state)
     choose_at("monthly", 0, 1);
     crash(LOST);
     run_ms(3000);
-    assert_written_off(forget_lost());
+    assert_written_off(forget_lost(), HR_ACCURACY_BRIEF);
     start(LOST);
     run_ms(6000);
     crash(LOST);
@@ -148,6 +161,7 @@ int main(void)
         TEST(a_node_is_forgotten_before_its_eviction),
         TEST(the_others_restart_between_forgetting_and_eviction),
         TEST(a_node_that_nobody_remembers_is_forgotten),
+        TEST(a_node_that_is_evicted_by_others_that_never_heard_it_is_a_loss),
         TEST(a_forgotten_node_that_has_returned_is_awaited_again),
         TEST(forgetting_a_node_that_has_left_cleanly_marks_nothing),
     };
