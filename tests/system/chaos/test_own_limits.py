@@ -61,6 +61,17 @@ class Case(unittest.TestCase):
 
 
 class Simulated(Case):
+    def test_a_lost_store_is_a_loss_only_where_copies_lag(self):
+        """A run also fails if a `brief` figure is beyond its bound."""
+        self.write("quota.yaml", "limits: [{name: q, key: user, quota: 3000/month}]\n")
+        for before, lags in (("", False), ("20s 8s cut eu-2 eu", False), ("15s 11s disk-fail eu-2", False),
+                             ("15s 11s disk-hang eu-2", True), ("15s 9900ms cut eu-2 eu-1", True)):
+            with self.subTest(before):
+                self.write("lose.txt", f"{before}\n25s 5s lose-store eu-2\n")
+                usage = self.result("sim --limits quota.yaml --regions 1 --nodes 3 --lasts 50s --rps 100 --keys 10 "
+                                    "--flush 100ms --clocks right --schedule lose.txt")["usage"]
+                self.assertEqual((usage["brief"]["figures"] > 0, usage["loss"]["figures"] > 0), (True, lags))
+
     def test_the_load_exhausts_every_limit_of_the_examples_and_one_node_decides_exactly(self):
         for path in sorted(EXAMPLES.glob("*/limits.yaml")):
             with self.subTest(example=path.parent.name):

@@ -158,16 +158,6 @@ static void a_merge_that_stalls_is_a_loss(void **state)
     assert_true(figures_lost("10s 5s cut eu-1 eu\n13s 20s disk-hang eu-2") > 0);
 }
 
-/* A run also fails if a `brief` figure is beyond its bound. A disk that only refuses writes holds no copies back. */
-static void a_lost_store_is_a_loss_only_if_copies_lag(void **state)
-{
-    (void)state;
-    assert_int_equal(figures_lost("25s 5s lose-store eu-2"), 0);
-    assert_int_equal(figures_lost("20s 8s cut eu-2 eu\n25s 5s lose-store eu-2"), 0);
-    assert_int_equal(figures_lost("15s 11s disk-fail eu-2\n25s 5s lose-store eu-2"), 0);
-    assert_true(figures_lost("15s 11s disk-hang eu-2\n25s 5s lose-store eu-2") > 0);
-}
-
 /* The other nodes restart, so that none remembers it. */
 static void a_node_that_is_away_for_an_hour_by_the_clocks_is_a_loss(void **state)
 {
@@ -191,7 +181,6 @@ int main(void)
         cmocka_unit_test(a_recovered_survivor_decides_before_the_new_nodes_start),
         cmocka_unit_test(a_crash_before_the_store_has_recorded_the_run_is_a_loss),
         cmocka_unit_test(a_merge_that_stalls_is_a_loss),
-        cmocka_unit_test(a_lost_store_is_a_loss_only_if_copies_lag),
         cmocka_unit_test(a_node_that_is_away_for_an_hour_by_the_clocks_is_a_loss),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
