@@ -92,6 +92,15 @@ static bool review(struct hr_hand *hand, uint32_t p, enum hr_memory_level *level
     return true;
 }
 
+/* True if the node has the partition's counters only as a standby, or has no role and is yet to drop them. */
+static bool is_dispensable(const struct hr_hand *hand, const struct hr_recovery *recovery, uint32_t p)
+{
+    const struct hr_assignment *assignment = &hand->view->map.assignments[p];
+    const bool is_source = hr_assignment_is_moving(assignment) && assignment->source == hand->view->self;
+    return !hr_holdings_has(hand->holdings, p) && assignment->owner != hand->view->self && !is_source &&
+           !hr_recovery_keeps(recovery, p);
+}
+
 /* The last resort: a lost count of this node's own would open a cap, whereas a missing copy only closes it. */
 static void drop_lone_copies(struct hr_hand *hand, const struct hr_recovery *recovery, struct hr_limiter *limiter,
                              struct hr_now now)
@@ -99,8 +108,8 @@ static void drop_lone_copies(struct hr_hand *hand, const struct hr_recovery *rec
     enum hr_memory_level level = HR_MEMORY_FULL;
     for (uint32_t i = 0; level == HR_MEMORY_FULL && i < HR_PARTITIONS; i++) {
         uint32_t p = hand->shed.next++ % HR_PARTITIONS;
-        if (hr_holdings_limiter(hand->holdings, p) == limiter && !hr_recovery_keeps(recovery, p) &&
-            settled_owner(hand, p, now.steady) != NULL && hr_lone_is_in_range(limiter, hr_partition_range(p))) {
+        if (hr_holdings_limiter(hand->holdings, p) == limiter && is_dispensable(hand, recovery, p) &&
+            hr_lone_is_in_range(limiter, hr_partition_range(p))) {
             hr_shedding_note_missing(hand, p);
             hand->holdings->lone_copies[p] = HR_LONE_MISSING;
             (void)hr_limiter_range_drop(limiter, hr_partition_range(p), now);

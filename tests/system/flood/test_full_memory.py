@@ -161,6 +161,17 @@ class StrictCaps(Caps):
     def test_a_cap_holds_after_a_crash_with_full_pools(self):
         self.fill_and_crash_the_first(self.small_region(self.CAP, self.OTHER, workers=2).start())
 
+    def test_a_cap_that_fills_the_pools_loses_no_count_in_a_rolling_restart(self):
+        region = self.small_region(self.CAP).start()
+        users = ask(region.nodes[0], "user", named("user", 2 * ROOM), cost=5)["allowed"]
+        self.assertGreater(len(users), ROOM)
+        for node in region.nodes[:2]:
+            node.stop()
+            region.settle()
+            node.start()
+            region.settle()
+        self.expect(ask(region.nodes[0], "user", users), denied=len(users))
+
 
 class Released(Caps):
     def test_a_cap_holds_after_a_crash_of_an_owner_of_the_last_release(self):
