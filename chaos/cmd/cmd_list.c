@@ -21,6 +21,9 @@ static void print_wants(const struct hr_scenario *scenario)
     if (scenario->is_masked) {
         (void)fputs(" limits that hold as without the faults,", stdout);
     }
+    if (scenario->served_ppm > 0) {
+        (void)printf(" spent keys that stay spent, %u %% served beside one key,", scenario->served_ppm / 10000);
+    }
     if (scenario->reserve_part_ppm > 0) {
         (void)printf(" %u %% of each reserve,", scenario->reserve_part_ppm / 10000);
     }

@@ -110,22 +110,13 @@ static bool read_ledgers(struct hr_run *run)
 
 /* --- strikes --- */
 
-static uint32_t find_region(const struct hr_local_plan *plan, struct hr_span name)
-{
-    uint32_t i = 0;
-    while (i < plan->region_count && !hr_span_equal(hr_span_of(plan->regions[i]), name)) {
-        i++;
-    }
-    return i;
-}
-
 /* us-1; or us-owner, as it is now. node_count: there is none. */
 static uint32_t find_node(const struct hr_run *run, const char *name)
 {
     const struct hr_local_plan *plan = &run->local.plan;
     const char *dash = strrchr(name, '-');
     if (dash != NULL && strcmp(dash, "-owner") == 0) {
-        uint32_t region = find_region(plan, (struct hr_span){name, (size_t)(dash - name)});
+        uint32_t region = hr_run_find_region(plan, (struct hr_span){name, (size_t)(dash - name)});
         return region < plan->region_count ? hr_run_load_owner(run->load, region) : plan->node_count;
     }
     uint32_t i = 0;
@@ -155,7 +146,7 @@ static int set_links(const struct hr_run *run, const struct hr_fault_plan *fault
 
 static int set_net(struct hr_run *run, const struct hr_fault_plan *fault, bool is_over)
 {
-    uint32_t region = find_region(&run->local.plan, hr_span_of(fault->subject));
+    uint32_t region = hr_run_find_region(&run->local.plan, hr_span_of(fault->subject));
     return run->net.is_own ? hr_run_net_strike(run, fault, region, is_over) : set_links(run, fault, is_over);
 }
 
@@ -165,9 +156,20 @@ static int set_starve(struct hr_run *run, const struct hr_strike_plan *plan)
         hr_run_starve_end(run, plan);
     } else {
         const char *region = run->scenario.faults[plan->fault].subject;
-        hr_run_starve_begin(run, plan, find_region(&run->local.plan, hr_span_of(region)));
+        hr_run_starve_begin(run, plan, hr_run_find_region(&run->local.plan, hr_span_of(region)));
     }
     return HR_EXIT_DONE;
+}
+
+static int set_flood(struct hr_run *run, const struct hr_strike_plan *plan)
+{
+    if (plan->is_over) {
+        hr_run_flood_end(run, plan->fault);
+        return HR_EXIT_DONE;
+    }
+    run->struck[plan->strike].at = hr_run_load_elapsed(run->load);
+    const char *region = run->scenario.faults[plan->fault].subject;
+    return hr_run_flood_begin(run, plan->fault, hr_run_find_region(&run->local.plan, hr_span_of(region)));
 }
 
 static int set_clock(const struct hr_run *run, uint32_t node, int64_t steady_ms, int64_t wall_ms)
@@ -245,6 +247,9 @@ static int strike(struct hr_run *run, const struct hr_strike_plan *plan)
         *node = run->local.plan.node_count;
         run->is_in_force[plan->fault] = !plan->is_over;
         hr_run_print_strike(run, plan);
+        if (fault->deed == HR_LIVE_FAULT_FLOOD) {
+            return set_flood(run, plan);
+        }
         return fault->deed == HR_LIVE_FAULT_STARVE ? set_starve(run, plan) : set_net(run, fault, plan->is_over);
     }
     bool is_step = plan->drifted_ms != 0;
@@ -338,6 +343,21 @@ static int wait_until_well(struct hr_run *run)
     return run->local.is_stopping ? stop_early(run) : HR_EXIT_DONE;
 }
 
+static int prepare_floods(struct hr_run *run)
+{
+    bool is_prepared[HR_LOCAL_REGIONS_MAX] = {false};
+    int status = HR_EXIT_DONE;
+    for (uint32_t i = 0; i < run->scenario.fault_count && status == HR_EXIT_DONE; i++) {
+        const struct hr_fault_plan *fault = &run->scenario.faults[i];
+        uint32_t region = hr_run_find_region(&run->local.plan, hr_span_of(fault->subject));
+        if (fault->deed == HR_LIVE_FAULT_FLOOD && !is_prepared[region]) {
+            is_prepared[region] = true;
+            status = hr_run_flood_prepare(run, region);
+        }
+    }
+    return status;
+}
+
 static int strike_all(struct hr_run *run)
 {
     int status = HR_EXIT_DONE;
@@ -399,6 +419,9 @@ static int run_loaded(struct hr_run *run)
         return hr_cmd_fail(&problem);
     }
     int status = strike_all(run);
+    for (uint32_t i = 0; i < run->scenario.fault_count; i++) {
+        hr_run_flood_end(run, i); /* if the run ended early */
+    }
     if (status == HR_EXIT_DONE) {
         status = wait_until_healed(run);
     }
@@ -414,6 +437,9 @@ static int run_cluster(struct hr_run *run)
     int status = hr_local_start(&run->local);
     if (status == HR_EXIT_DONE) {
         status = wait_until_well(run);
+    }
+    if (status == HR_EXIT_DONE) {
+        status = prepare_floods(run);
     }
     if (status == HR_EXIT_DONE) {
         status = run_loaded(run);

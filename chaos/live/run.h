@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "chaos/live/packets.h"
+#include "chaos/live/run_flood.h"
 #include "chaos/live/run_gossip.h"
 #include "chaos/live/run_load.h"
 #include "chaos/live/run_masked.h"
@@ -88,6 +89,7 @@ struct hr_run {
     struct hr_run_load *load;
     struct hr_run_central central;
     struct hr_run_masked masked;
+    struct hr_run_floods floods;
     bool is_in_force[HR_SCENARIO_FAULTS_MAX]; /* of each fault of the network */
     uint32_t strike_count;
     struct hr_strike_plan strikes[HR_SCENARIO_STRIKES_MAX];
@@ -155,6 +157,16 @@ void hr_run_params(const struct hr_run *run, uint64_t key, char tenant[HR_RUN_TE
 
 /* (run_verdict.c) Its phases, in whole slots. */
 struct hr_timing hr_run_timing(const struct hr_run *run);
+
+/* Its place in the plan; region_count: there is none of that name. */
+static inline uint32_t hr_run_find_region(const struct hr_local_plan *plan, struct hr_span name)
+{
+    uint32_t i = 0;
+    while (i < plan->region_count && !hr_span_equal(hr_span_of(plan->regions[i]), name)) {
+        i++;
+    }
+    return i;
+}
 
 /* True if all requests are for the scenario's one cap, whose bound can then be checked. */
 static inline bool hr_run_has_cap(const struct hr_run *run)

@@ -20,12 +20,14 @@
 #include "node/text/problem.h"
 
 #define HR_RUN_SLOT_NS (100 * HR_NS_PER_MS)
+#define HR_RUN_TIMEOUT_NS (2 * HR_NS_PER_S) /* that of the client libraries for a check */
 
 struct hr_run_slot {
     uint32_t offered; /* what was due */
     uint32_t admitted, denied;
     uint32_t due_admitted; /* of what was due in it, however late the answer came */
     uint32_t due_decided;  /* likewise: admitted or denied */
+    uint32_t due_served;   /* likewise: admitted, or denied and not degraded, within HR_RUN_TIMEOUT_NS */
     uint32_t errors;       /* answers that are none */
     uint32_t degraded;     /* of the admitted: by a node that could not ask the counter's owner */
 };

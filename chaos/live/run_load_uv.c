@@ -87,8 +87,12 @@ static void count_outcome(struct hr_run_load *load, const struct hr_run_outcome 
     slot->admitted += outcome->allowed;
     slot->denied += !outcome->allowed && !outcome->is_error;
     slot->degraded += outcome->allowed && outcome->degraded;
-    slot_at(load, outcome->node, outcome->due)->due_admitted += outcome->allowed;
-    slot_at(load, outcome->node, outcome->due)->due_decided += !outcome->is_error;
+
+    struct hr_run_slot *due = slot_at(load, outcome->node, outcome->due);
+    bool is_in_time = outcome->answered - outcome->due <= HR_RUN_TIMEOUT_NS;
+    due->due_admitted += outcome->allowed;
+    due->due_decided += !outcome->is_error;
+    due->due_served += is_in_time && !outcome->is_error && (outcome->allowed || !outcome->degraded);
     hr_histogram_add(&load->latency[hr_phase_at(load->plan.timing, outcome->answered)],
                      (uint64_t)(outcome->answered - outcome->due));
 }

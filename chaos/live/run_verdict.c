@@ -6,6 +6,7 @@
 #define FORGETS_NS (300 * HR_NS_PER_MS) /* a flush interval, the commit's time, and the standby's */
 #define CLOCK_ERROR_PPM 1000            /* between the machines' clocks, and ours (docs/reference/guarantees.md) */
 #define STRIKES_NS HR_NS_PER_S          /* between the time noted for a strike and its effect, either way */
+#define STARVED_RATIO 2 /* of the time that nodes waited for a processor, to the time that they had one */
 #define MILLION UINT64_C(1000000)
 
 /* What was counted in a region, or with region_count in all, in the slots that begin within [from, to). */
@@ -24,6 +25,7 @@ static struct hr_run_slot count(const struct hr_run *run, uint32_t region, hr_ns
             sum.admitted += slots[i].admitted;
             sum.due_admitted += slots[i].due_admitted;
             sum.due_decided += slots[i].due_decided;
+            sum.due_served += slots[i].due_served;
             sum.denied += slots[i].denied;
             sum.errors += slots[i].errors;
             sum.degraded += slots[i].degraded;
@@ -274,6 +276,44 @@ static void check_answers(struct hr_run *run)
     print_percent(check->measured, sizeof(check->measured), "", ppm);
 }
 
+static void check_spent(struct hr_run *run)
+{
+    const struct hr_flood_counts *counts = &run->floods.counts;
+    struct hr_run_check *check =
+        add_check(run, "spent", counts->spent_answers > 0 && counts->spent_admitted <= run->floods.refilled);
+    (void)snprintf(check->bound, sizeof(check->bound), "spent keys admit at most %llu",
+                   (unsigned long long)run->floods.refilled);
+    (void)snprintf(check->measured, sizeof(check->measured), "%llu in %llu answers",
+                   (unsigned long long)counts->spent_admitted, (unsigned long long)counts->spent_answers);
+}
+
+/* A flood of many keys is left out: no node can tell it from the run's own requests. */
+static void check_served(struct hr_run *run)
+{
+    const struct hr_local_plan *plan = &run->local.plan;
+    uint64_t offered = 0, served = 0;
+    for (const struct hr_strike_plan *end = run->strikes; end < run->strikes + run->strike_count; end++) {
+        const struct hr_fault_plan *fault = &run->scenario.faults[end->fault];
+        if (end->is_over && fault->deed == HR_LIVE_FAULT_FLOOD && !fault->has_many_keys) {
+            uint32_t region = hr_run_find_region(plan, hr_span_of(fault->subject));
+            const struct hr_run_slot sum = count(run, region, run->struck[end->strike].at, end->at);
+            offered += sum.offered;
+            served += sum.due_served;
+        }
+    }
+    uint64_t ppm = offered > 0 ? served * MILLION / offered : 0;
+    bool is_held = ppm >= run->scenario.served_ppm;
+
+    /* Starved nodes miss their deadlines even without a flood, so a miss would say nothing about it. */
+    run->floods.is_served_skipped = !is_held && run->floods.cpu.waiting_ns > STARVED_RATIO * run->floods.cpu.running_ns;
+    if (run->floods.is_served_skipped) {
+        return;
+    }
+    struct hr_run_check *check = add_check(run, "served", is_held);
+    print_percent(check->bound, sizeof(check->bound), "at least ", run->scenario.served_ppm);
+    print_percent(check->measured, sizeof(check->measured), "", ppm);
+}
+
 static void check_tolerance(struct hr_run *run, const char *name, struct hr_scenario_tolerance tolerance,
                             uint64_t wrong, uint64_t of)
 {
@@ -394,6 +434,12 @@ void hr_run_judge(struct hr_run *run)
     }
     if (run->scenario.reserve_part_ppm > 0 && hr_run_has_cap(run)) {
         check_reserve(run);
+    }
+    if (run->floods.spent_keys > 0) {
+        check_spent(run);
+    }
+    if (run->scenario.served_ppm > 0) {
+        check_served(run);
     }
     if (run->scenario.answers_ppm > 0) {
         check_answers(run);

@@ -24,9 +24,9 @@ struct reader {
 /* A fault's keys: the deeds, in their order, and then its times. */
 enum { AT = HR_LIVE_FAULT_COUNT, FOR, EVERY, UNTIL, FAULT_KEYS };
 static const char *const fault_keys[FAULT_KEYS] = {
-    "cut",       "cut-one-way", "mute",      "deaf",  "dead_flow", "bandwidth", "delay", "loss",
-    "starve",    "kill",        "stop",      "pause", "fill",      "slow",      "abort", "move",
-    "stale_dns", "silent_dns",  "step-wall", "clock", "at",        "for",       "every", "until"};
+    "cut",        "cut-one-way", "mute",  "deaf",  "dead_flow", "bandwidth", "delay", "loss", "starve",
+    "flood",      "kill",        "stop",  "pause", "fill",      "slow",      "abort", "move", "stale_dns",
+    "silent_dns", "step-wall",   "clock", "at",    "for",       "every",     "until"};
 static const char *const ledgers[] = {"none", "periodic", "reserved"};
 
 const char *hr_deed_name(enum hr_live_fault_kind deed)
@@ -296,12 +296,14 @@ static bool read_tolerance(const struct reader *r, hr_doc_node node, const char 
 
 static bool read_expect(const struct reader *r, hr_doc_node map)
 {
-    static const char *const names[] = {"reserve", "answers", "heals", "wrongly_admitted", "wrongly_denied", "masked"};
+    static const char *const names[] = {"reserve",        "answers", "heals", "wrongly_admitted",
+                                        "wrongly_denied", "masked",  "served"};
     static const struct hr_doc_keys keys = {"expect", COUNT_OF(names), names};
     hr_doc_node values[COUNT_OF(names)];
     return hr_doc_fields(r->doc, map, &keys, values, r->problem) &&
            read_percent(r, values[0], "reserve", &r->scenario->reserve_part_ppm) &&
            read_percent(r, values[1], "answers", &r->scenario->answers_ppm) &&
+           read_percent(r, values[6], "served", &r->scenario->served_ppm) &&
            read_time(r, values[2], "heals", &r->scenario->heals) &&
            read_tolerance(r, values[3], names[3], &r->scenario->wrongly_admitted) &&
            read_tolerance(r, values[4], names[4], &r->scenario->wrongly_denied) &&
@@ -469,6 +471,17 @@ static bool read_step(const struct reader *r, hr_doc_node node, struct hr_fault_
     return check_subject(r, node, fault);
 }
 
+static bool read_flood(const struct reader *r, hr_doc_node node, struct hr_fault_plan *fault)
+{
+    bool is_read = take_words(r->doc, node, fault);
+    fault->has_many_keys = strcmp(fault->argument, "many-keys") == 0;
+    if (!is_read || (fault->argument[0] != '\0' && !fault->has_many_keys)) {
+        return hr_doc_fault(r->doc, node, r->problem,
+                            "flood takes a region, as in `flood: eu` or `flood: eu many-keys`");
+    }
+    return check_subject(r, node, fault);
+}
+
 static bool read_clock(const struct reader *r, hr_doc_node map, struct hr_fault_plan *fault)
 {
     static const char *const names[] = {"node", "steady", "wall", "drift"};
@@ -509,10 +522,10 @@ static bool read_deed(const struct reader *r, hr_doc_node map, const hr_doc_node
         count += values[deed] != 0;
     }
     if (count != 1) {
-        return hr_doc_fault(
-            r->doc, map, r->problem,
-            "a fault needs one of cut, cut-one-way, mute, deaf, dead_flow, bandwidth, delay, loss, starve, kill, stop, "
-            "pause, fill, slow, abort, move, stale_dns, silent_dns, step-wall and clock");
+        return hr_doc_fault(r->doc, map, r->problem,
+                            "a fault needs one of cut, cut-one-way, mute, deaf, dead_flow, bandwidth, delay, loss, "
+                            "starve, flood, kill, "
+                            "stop, pause, fill, slow, abort, move, stale_dns, silent_dns, step-wall and clock");
     }
     hr_doc_node node = values[fault->deed];
     if (hr_deed_is_cut(fault->deed)) {
@@ -520,6 +533,9 @@ static bool read_deed(const struct reader *r, hr_doc_node map, const hr_doc_node
     }
     if (fault->deed == HR_LIVE_FAULT_STEP_WALL) {
         return read_step(r, node, fault);
+    }
+    if (fault->deed == HR_LIVE_FAULT_FLOOD) {
+        return read_flood(r, node, fault);
     }
     if (fault->deed == HR_LIVE_FAULT_CLOCK) {
         return read_clock(r, node, fault);
@@ -602,6 +618,16 @@ static bool read_faults(const struct reader *r, hr_doc_node list)
     return true;
 }
 
+static bool has_flood_by_one_key(const struct hr_scenario *scenario)
+{
+    for (uint32_t i = 0; i < scenario->fault_count; i++) {
+        if (scenario->faults[i].deed == HR_LIVE_FAULT_FLOOD && !scenario->faults[i].has_many_keys) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool read_all(const struct reader *r)
 {
     static const char *const names[] = {"name",  "about",  "cluster", "cap",    "load",
@@ -626,6 +652,9 @@ static bool read_all(const struct reader *r)
     if (scenario->is_masked && scenario->customers.count > HR_SCENARIO_MASKED_CUSTOMERS_MAX) {
         return hr_doc_fault(r->doc, values[9], r->problem, "with `masked`, count must be %d at most",
                             HR_SCENARIO_MASKED_CUSTOMERS_MAX);
+    }
+    if (scenario->served_ppm > 0 && !has_flood_by_one_key(scenario)) {
+        return hr_doc_fault(r->doc, values[8], r->problem, "`served` needs a flood by one key, such as `flood: eu`");
     }
     return scenario->lasts >= HR_NS_PER_S || hr_doc_fault(r->doc, root, r->problem, "lasts must be 1s or more");
 }

@@ -43,6 +43,7 @@ enum hr_live_fault_kind {
     HR_LIVE_FAULT_DELAY,     /* the same */
     HR_LIVE_FAULT_LOSS,      /* the same */
     HR_LIVE_FAULT_STARVE,    /* a region: its nodes pause in turn (chaos/world/starve.h) */
+    HR_LIVE_FAULT_FLOOD,     /* a region: it gets more checks than it can decide (run_flood.h) */
     HR_LIVE_FAULT_KILL,      /* a node, with SIGKILL; it is started again when the fault is over */
     HR_LIVE_FAULT_STOP,      /* a node, with SIGTERM; the same */
     HR_LIVE_FAULT_PAUSE,     /* a node, with SIGSTOP, until SIGCONT */
@@ -83,9 +84,10 @@ struct hr_fault_plan {
     /* A region, a node as us-1, or us-owner: the node that answers for the cap in its region; of delay and loss, how
      * much. What a file does to all nodes of a region is a fault for each of them here. */
     char subject[HR_CONFIG_NAME_BYTES_MAX + 1];
-    char argument[HR_CONFIG_NAME_BYTES_MAX + 1]; /* as written: the peer of a cut, or the size of a step; or empty */
+    char argument[HR_CONFIG_NAME_BYTES_MAX + 1]; /* as written: the second word of a cut, step or flood */
     bool is_of_region;                           /* it befalls all nodes of the subject's region */
     struct hr_local_cuts cuts;                   /* of a cut */
+    bool has_many_keys;                          /* of a flood; else it is for one spent key */
     uint32_t loss_ppm;                           /* of a loss, as a number */
     uint64_t bits_per_s;                         /* of a bandwidth */
     hr_ns sync_delay;                            /* of a slow disk */
@@ -135,6 +137,7 @@ struct hr_scenario {
     /* What must hold besides the cap; 0: not asked for. */
     uint32_t reserve_part_ppm; /* of its reserve, each region has at least so much at all times */
     uint32_t answers_ppm;      /* of the requests, so many are answered */
+    uint32_t served_ppm;       /* of those during a flood by one key, so many are served (run_load.h) */
     hr_ns heals;               /* after the last fault all is well within this */
     struct hr_scenario_tolerance wrongly_admitted, wrongly_denied;
     bool is_masked; /* the limits hold as if there were no fault, and `status` reports it (run_masked.h) */

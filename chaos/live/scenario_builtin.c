@@ -108,6 +108,18 @@ static const char starvation[] = "name: starvation\n"
                                  "  - {at: 10s, for: 20s, starve: us}\n"
                                  "expect: {answers: 95%, heals: 30s}\n";
 
+static const char flood[] =
+    "name: flood\n"
+    "about: a region gets more checks than it can decide, for one spent key and then for many keys\n"
+    "cluster: {regions: [eu], nodes: 3}\n"
+    "customers: {count: 10000, rate: 100/m}\n"
+    "load: 300/s\n"
+    "lasts: 30s\n"
+    "faults:\n"
+    "  - {at: 4s, for: 10s, flood: eu}\n"
+    "  - {at: 17s, for: 10s, flood: eu many-keys}\n"
+    "expect: {served: 90%, answers: 50%, heals: 30s}\n";
+
 static const char rolling[] = "name: rolling-restart\n"
                               "about: the nodes of one region are stopped and started again, one after another\n"
                               "" THREE "ledger: periodic\n"
@@ -245,5 +257,6 @@ const struct hr_scenario_text hr_scenarios[] = {
     TEXT("staggered-reboot", staggered_reboot),
     TEXT("hanging-disk", hanging_disk),
     TEXT("bad-links", bad_links),
+    TEXT("flood", flood),
 };
 const uint32_t hr_scenario_count = sizeof(hr_scenarios) / sizeof(hr_scenarios[0]);

@@ -71,6 +71,17 @@ void hr_run_find(const struct hr_run *run, struct hr_findings *ret_findings)
                      run->scenario.is_masked ? "cap, burst, reserve and ledger"
                                              : "cap, burst, reserve, ledger and denied_under_85");
     }
+    if (run->floods.spent_keys > 0 && run->floods.counts.inexact == 0) {
+        hr_notes_add(&ret_findings->gaps, "the flood was no overload: all its %llu answers were exact",
+                     (unsigned long long)run->floods.counts.answers);
+    }
+    if (run->floods.is_served_skipped) {
+        const struct hr_flood_cpu cpu = run->floods.cpu;
+        hr_notes_add(
+            &ret_findings->gaps,
+            "served was missed, but is not judged: the nodes got only %llu %% of the CPU time that they needed",
+            (unsigned long long)(100 * cpu.running_ns / (cpu.running_ns + cpu.waiting_ns)));
+    }
     if (run->scenario.is_masked) {
         hr_run_masked_add_gaps(run, ret_findings);
     } else if (run->traffic != NULL && !run->scenario.wrongly_admitted.is_set && !run->scenario.wrongly_denied.is_set) {

@@ -63,7 +63,7 @@ _headroom_chaos() {
         mapfile -t COMPREPLY < <(
             compgen -W 'partition one-way clock-skew clock-jump kill-owner standstill starvation rolling-restart lossy
                 clock-drift disk-full slow-disk region-loss customers customers-strict customers-crash dead-link
-                aborted-connections changed-addresses failing-dns staggered-reboot hanging-disk bad-links' -- "$word"
+                aborted-connections changed-addresses failing-dns staggered-reboot hanging-disk bad-links flood' -- "$word"
             compgen -f -- "$word"
         )
         ;;

@@ -36,8 +36,15 @@ foreach(part Shapes Released)
 endforeach()
 set_tests_properties(chaos/masked_released PROPERTIES FIXTURES_REQUIRED released_0.3.0)
 
-# Many customers against a central limiter, a starved region, and masked faults, at full length.
-foreach(scenario customers customers-strict customers-crash starvation dead-link clock-skew)
+# A flood, with today's nodes and with those of a release that does not withstand it.
+add_test(NAME chaos/flood_short
+         COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_flood.py"
+                 "$<TARGET_FILE_DIR:headroom-chaos>")
+set_tests_properties(chaos/flood_short PROPERTIES LABELS "chaos;slow" TIMEOUT 450 PROCESSORS 2
+                     FIXTURES_REQUIRED released_0.3.0)
+
+# Many customers against a central limiter, a starved region, masked faults and a flood, at full length.
+foreach(scenario customers customers-strict customers-crash starvation dead-link clock-skew flood)
   add_test(NAME chaos/${scenario} COMMAND headroom-chaos run ${scenario})
   set_tests_properties(chaos/${scenario} PROPERTIES LABELS long TIMEOUT 300)
 endforeach()

@@ -306,6 +306,51 @@ static void a_process_that_ends_by_itself_is_a_violation(void **state)
     assert_false(judge("processes")->is_held);
 }
 
+static void spent_keys_admit_only_what_has_refilled(void **state)
+{
+    (void)state;
+    run.floods.spent_keys = 200;
+    assert_false(judge("spent")->is_held); /* nothing was asked */
+    run.floods.counts.spent_answers = 9;
+    assert_true(judge("spent")->is_held);
+    run.floods.counts.spent_admitted = 1;
+    assert_false(judge("spent")->is_held);
+    run.floods.refilled = 1;
+    assert_true(judge("spent")->is_held);
+}
+
+static void only_requests_beside_a_flood_by_one_key_must_be_served(void **state)
+{
+    (void)state;
+    run.scenario.served_ppm = 900000;
+    run.scenario.fault_count = 2;
+    run.scenario.faults[0] = (struct hr_fault_plan){
+        .at = 2 * HR_NS_PER_S, .lasts = 3 * HR_NS_PER_S, .deed = HR_LIVE_FAULT_FLOOD, .subject = "us"};
+    run.scenario.faults[1] = run.scenario.faults[0];
+    run.scenario.faults[1].at = 6 * HR_NS_PER_S;
+    run.scenario.faults[1].has_many_keys = true;
+    run.strike_count = hr_scenario_strikes(&run.scenario, run.strikes);
+    for (uint32_t i = 0; i < run.strike_count; i++) {
+        run.struck[i].node = NODES;
+        run.struck[i].at = run.scenario.faults[i / 2].at;
+    }
+    assert_false(judge("served")->is_held); /* nothing was asked */
+
+    slots[2][19].offered = slots[2][50].offered = slots[2][70].offered = slots[0][30].offered = 1000;
+    slots[2][20] = slots[3][49] = (struct hr_run_slot){.offered = 50, .due_served = 45};
+    assert_true(judge("served")->is_held);
+    slots[3][49].due_served--;
+    assert_false(judge("served")->is_held);
+    assert_string_equal(judge("served")->measured, "89.00 %");
+
+    run.floods.cpu = (struct hr_flood_cpu){.running_ns = 10, .waiting_ns = 20};
+    assert_false(judge("served")->is_held || run.floods.is_served_skipped);
+    uint32_t checks = run.check_count;
+    run.floods.cpu.waiting_ns++;
+    hr_run_judge(&run);
+    assert_true(run.floods.is_served_skipped && run.check_count == checks - 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -320,6 +365,8 @@ int main(void)
         cmocka_unit_test_setup(phases_are_cut_where_the_faults_begin_and_end, set_up),
         cmocka_unit_test_setup(a_region_that_asks_has_its_reserve_in_each_phase, set_up),
         cmocka_unit_test_setup(answers_are_counted_over_the_whole_run, set_up),
+        cmocka_unit_test_setup(spent_keys_admit_only_what_has_refilled, set_up),
+        cmocka_unit_test_setup(only_requests_beside_a_flood_by_one_key_must_be_served, set_up),
         cmocka_unit_test_setup(healing_is_held_to_its_time, set_up),
         cmocka_unit_test_setup(a_process_that_ends_by_itself_is_a_violation, set_up),
     };
