@@ -1,6 +1,8 @@
 """shard_by in a region, and `headroom bench --file` on such a policy."""
 import json
 import os
+import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -103,6 +105,14 @@ class Placement(case.Case):
             self.assertIn(message, done.stderr)
         done = self.bench(node, '{"attributes": {"org": "a"}, "limits": ["none"]}', "--requests", "2")
         self.assertIn("the first error was NOT_FOUND", done.stderr)
+
+    def test_the_sizing_guide_measures_a_region_at_a_fixed_rate(self):
+        guide = (pathlib.Path(__file__).resolve().parents[3] / "docs/operate/sizing.md").read_text(encoding="utf-8")
+        options = re.search(r"(?m)^    headroom bench --node \S+ (.*)", guide)[1].split()
+        for option, value in ("--file", "-"), ("--rate", "100"), ("--seconds", "1"):
+            options[options.index(option) + 1] = value
+        done = self.bench(self.start("").nodes[0], '{"attributes": {"api_key": "k"}}', *options)
+        self.assertIn("allowed 10, denied 90, errors 0, unsent 0\nof 3 nodes", done.stdout)
 
     @staticmethod
     def bench(node, text, *options):
