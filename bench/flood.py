@@ -222,11 +222,9 @@ def run_curve(options: argparse.Namespace) -> str:
         capacity = trial.capacity()
         rates = [times * capacity for times in (CURVE[-1:] if options.smoke else CURVE)]
         ours = [(rate, trial.offer(f"{rate:,.0f} a second", rate)) for rate in rates]
-    theirs = []
-    for rate in rates:
-        with contextlib.ExitStack() as stack:  # a new Redis, since the last one may have a backlog of minutes
-            trial = Trial(options, "Redis", flood_lab.start_redis(stack, options.build))
-            theirs.append((rate, trial.offer(f"{rate:,.0f} a second", rate)))
+    with contextlib.ExitStack() as stack:
+        trial = Trial(options, "Redis", flood_lab.start_redis(stack, options.build))
+        theirs = [(rate, trial.offer(f"{rate:,.0f} a second", rate)) for rate in rates]
     in_time = f"within {flood_lab.TIMEOUT_MS} ms"
     return flood_chart.picture("Exact decisions a second, on one core", "checks offered a second", [
         flood_chart.Line(f"three nodes, {in_time}", "r0", [(rate, one.exact_per_second()) for rate, one in ours]),
@@ -312,9 +310,14 @@ def main() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     os.sched_setaffinity(0, {int(lab.CLIENT_CPU)})
     print(f"{lab.machine()}\n", flush=True)
-    cases = {case: run_case(options, case) for case in CASES if case.name in options.only}
-    if cases:
-        print(flood_table(cases), flush=True)
+    cases: dict[Case, Runs] = {}
+    try:
+        for case in CASES:
+            if case.name in options.only:
+                cases[case] = run_case(options, case)
+    finally:  # a case that breaks must not hide those before it
+        if cases:
+            print(flood_table(cases), flush=True)
     if "curve" in options.only:
         options.chart.write_text(run_curve(options), encoding="utf-8")
         print(f"The chart is in {options.chart}.\n", flush=True)

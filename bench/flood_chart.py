@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 STYLE = pathlib.Path(__file__).resolve().parent.parent / "node/door/web/page.css"
 WIDTH, HEIGHT = 964, 400
-LEFT, RIGHT, TOP, BOTTOM = 72, 930, 76, 344  # of the plot
+LEFT, RIGHT, TOP, BOTTOM = 76, 916, 76, 344  # of the plot
 MARGIN = 12
 LETTER = 8  # the width of a character of the legend
 
