@@ -31,6 +31,13 @@ void hr_shedding_begin_arrival(struct hr_hand *hand, uint32_t partition, bool is
     }
 }
 
+void hr_shedding_end_arrival(struct hr_hand *hand, uint32_t partition)
+{
+    if (hand->holdings->lone_copies[partition] == HR_LONE_ARRIVING) {
+        hand->holdings->lone_copies[partition] = HR_LONE_KEPT;
+    }
+}
+
 static bool is_standby(const struct hr_hand *hand, uint32_t p)
 {
     const struct hr_assignment *assignment = &hand->view->map.assignments[p];

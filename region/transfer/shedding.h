@@ -25,6 +25,9 @@ static inline bool hr_shedding_is_missing(const struct hr_hand *hand, uint32_t p
 /* A full copy or a hand-over of the partition begins. Call it before has_copy changes. */
 void hr_shedding_begin_arrival(struct hr_hand *hand, uint32_t partition, bool is_give);
 
+/* A full copy or a hand-over of the partition has arrived whole. */
+void hr_shedding_end_arrival(struct hr_hand *hand, uint32_t partition);
+
 /* Call before counters are handed over to this node, or merged. If memory is short it drops copies at once, because
  * partitions arrive faster than ticks make room, and a counter that finds none is lost. */
 void hr_shedding_make_room(struct hr_hand *hand, const struct hr_recovery *recovery, uint32_t partition,

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "limiter/memory/accounts.h"
 #include "limiter/memory/estimates.h"
+#include "limiter/strict/lone_copies.h"
 
 static void set_part(struct hr_holdings *holdings, uint32_t p, uint8_t part)
 {
@@ -23,6 +24,10 @@ void hr_holdings_take_over(struct hr_holdings *holdings, uint32_t p, hr_ns now)
 {
     hr_limiter_range_take_over(hr_holdings_limiter(holdings, p), hr_partition_range(p), now);
     holdings->uncopied += holdings->view->map.cluster_id != 0 && !holdings->has_copy[p];
+    if (holdings->lone_copies[p] != HR_LONE_KEPT) {
+        hr_lone_mark_uncopied(hr_holdings_limiter(holdings, p), p);
+        holdings->lone_copies[p] = HR_LONE_KEPT;
+    }
 }
 
 /* Only the new holder records a failover. A source that sends its copy cannot know whether that is needed. If this node
@@ -140,6 +145,7 @@ void hr_holdings_forget(struct hr_holdings *holdings)
 {
     memset(holdings->parts, 0, sizeof(holdings->parts));
     memset(holdings->has_copy, 0, sizeof(holdings->has_copy));
+    memset(holdings->lone_copies, 0, sizeof(holdings->lone_copies));
     holdings->held = holdings->dropped = 0;
 }
 

@@ -60,6 +60,13 @@ def copies_missing(region):
     return sum(node.ask("status")["memory"]["copies_missing"] for node in region.running())
 
 
+def are_standbys_even(node):
+    """Of three nodes, each is the standby of about half of each other's partitions."""
+    partitions = node.ask("members", partitions=True)["partitions"]
+    pairs = collections.Counter(zip(partitions["owners"], partitions["standbys"]))
+    return len(pairs) == 6 and min(pairs.values()) > cluster.PARTITIONS // 7
+
+
 class Full(case.Case):
     def expect(self, outcomes, **counts):
         self.assertEqual({outcome: len(keys) for outcome, keys in outcomes.items() if keys}, counts)
@@ -171,6 +178,23 @@ class StrictCaps(Caps):
             node.start()
             region.settle()
         self.expect(ask(region.nodes[0], "user", users), denied=len(users))
+
+    def test_a_cap_refuses_until_the_owner_is_back_if_its_copies_found_no_room(self):
+        region = self.small_region(self.CAP)
+        large, small, _ = region.nodes
+        small.write(counters=ROOM // 4)
+        region.start()
+        cluster.until("the standbys are spread evenly", lambda: are_standbys_even(large), 20)
+        # The small node has no room for two thirds of them, with its copies, but for the half that it will own.
+        users = ask(large, "user", named("user", 1750), cost=5)["allowed"]
+        self.crash(region, large)
+        outcomes = ask(small, "user", users)
+        self.assertEqual(outcomes["allowed"], [])
+        self.assertTrue(outcomes["refused"])
+
+        large.start()
+        region.settle()
+        self.expect(ask(large, "user", users), denied=len(users))
 
 
 class Released(Caps):

@@ -9,6 +9,7 @@
 #include "limiter/limiter_state.h"
 #include "limiter/strict/lone_copies.h"
 #include "tests/lib/limiter_fixture.h"
+#include "tests/lib/marks_table.h"
 
 static const struct hr_range everything = {0, UINT64_MAX};
 
@@ -65,10 +66,68 @@ static void shedding_keeps_only_the_counters_of_strict_caps(void **state)
     }
 }
 
+static void fail_over(struct fixture *fixture, bool has_copies)
+{
+    struct hr_estimates *estimates = hr_limiter_estimates(fixture->limiter);
+    estimates->wall = fixture->now.wall;
+    for (uint32_t p = 0; p < HR_ESTIMATE_PARTITIONS; p++) {
+        if (!has_copies) {
+            hr_lone_mark_uncopied(fixture->limiter, p);
+        }
+        hr_estimates_open_failover(estimates, p, 1);
+    }
+}
+
+static void a_cap_refuses_while_what_was_not_copied_may_count(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < COUNT(caps); i++) {
+        struct fixture fixture;
+        struct hr_marks marks;
+        void *memory = open_marks(&marks);
+        open_with_cap(&fixture, caps[i].algorithm);
+        hr_limiter_estimates(fixture.limiter)->marks = &marks;
+        fail_over(&fixture, false);
+        assert_int_equal(fixture_try(&fixture, "user=a", 1), HR_E_FULL);
+        assert_true(fixture_take(&fixture, "ip=a", 1));
+
+        fixture_pass(&fixture, SECONDS(caps[i].counts_s - 1));
+        assert_int_equal(fixture_try(&fixture, "user=a", 1), HR_E_FULL);
+        fixture_pass(&fixture, SECONDS(3));
+        assert_true(fixture_take(&fixture, "user=a", 1));
+        fixture_close(&fixture);
+        free(memory);
+    }
+}
+
+static void a_cap_admits_again_after_the_merge_and_in_a_later_failover(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    struct hr_marks marks;
+    void *memory = open_marks(&marks);
+    open_with_cap(&fixture, HR_QUOTA);
+    hr_limiter_estimates(fixture.limiter)->marks = &marks;
+    fail_over(&fixture, false);
+    assert_int_equal(fixture_try(&fixture, "user=a", 1), HR_E_FULL);
+    for (uint32_t p = 0; p < HR_ESTIMATE_PARTITIONS; p++) {
+        hr_estimates_close_failover(hr_limiter_estimates(fixture.limiter), p);
+    }
+    assert_true(fixture_take(&fixture, "user=a", 1));
+
+    fixture_pass(&fixture, SECONDS(600));
+    fail_over(&fixture, true);
+    assert_true(fixture_take(&fixture, "user=a", 1));
+    fixture_close(&fixture);
+    free(memory);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(shedding_keeps_only_the_counters_of_strict_caps),
+        cmocka_unit_test(a_cap_refuses_while_what_was_not_copied_may_count),
+        cmocka_unit_test(a_cap_admits_again_after_the_merge_and_in_a_later_failover),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
