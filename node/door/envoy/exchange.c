@@ -513,8 +513,8 @@ static void answer_native(struct hr_envoy_exchange *exchange, uint32_t index, co
     const struct hr_fault *fault = answer->fault;
     if (fault == NULL && method == HR_METHOD_CHECK) {
         read_decision(exchange, answer->result);
-    } else if (fault != NULL && fault->code == HR_CODE_RESOURCE_EXHAUSTED && index < NATIVE_CALLS &&
-               exchange->items[index].spare != NULL) {
+    } else if (fault != NULL && fault->code == HR_CODE_RESOURCE_EXHAUSTED && !hr_fault_is_overload(fault) &&
+               index < NATIVE_CALLS && exchange->items[index].spare != NULL) {
         call_spare(exchange, index, method);
     } else if (fault != NULL && index != REPORT_CALL && index != REFUND_ON_CALL) {
         fail(exchange, 0, fault); /* not for those two, since Envoy's retry would count the report twice */

@@ -103,7 +103,11 @@ void hr_resp_check_answer(struct hr_resp_session *session, uint32_t ticket, cons
 void hr_resp_check_fault(struct hr_resp_session *session, uint32_t ticket, const struct hr_fault *fault)
 {
     hr_resp_reply(session, ticket, HR_SPAN(""));
-    hr_resp_reply_fault(session, ticket + 1, fault);
+    if (hr_fault_is_overload(fault)) {
+        hr_resp_reply_overloaded(session, ticket + 1, -1);
+    } else {
+        hr_resp_reply_fault(session, ticket + 1, fault);
+    }
 }
 
 void hr_resp_check_wake(struct hr_resp_session *session)

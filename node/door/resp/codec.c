@@ -128,7 +128,7 @@ static void take_decision(struct hr_resp_session *session, uint32_t ticket, cons
         fault = &unreadable;
     }
     if (fault != NULL) {
-        (is_check ? hr_resp_check_fault : hr_resp_reply_fault)(session, ticket, fault);
+        (is_check ? hr_resp_check_fault : hr_resp_throttle_fault)(session, ticket, fault);
     } else {
         (is_check ? hr_resp_check_answer : hr_resp_throttle_answer)(session, ticket, &decision);
     }

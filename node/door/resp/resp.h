@@ -80,7 +80,8 @@ struct hr_resp_pending {
     enum hr_resp_wait wait;
     union {
         struct {
-            int64_t count, period_s;
+            int64_t burst, count, period_s;
+            bool is_refund;
         } throttle;
         hr_ns delayed_until;
         struct {
@@ -123,6 +124,9 @@ void hr_resp_reply(struct hr_resp_session *session, uint32_t ticket, struct hr_s
 void hr_resp_reply_integer(struct hr_resp_session *session, uint32_t ticket, int64_t integer);
 void hr_resp_reply_bulk(struct hr_resp_session *session, uint32_t ticket, struct hr_span bytes);
 void hr_resp_reply_fault(struct hr_resp_session *session, uint32_t ticket, const struct hr_fault *fault);
+
+/* Denies a request that was refused for overload, because Redis clients take an error for an outage. */
+void hr_resp_reply_overloaded(struct hr_resp_session *session, uint32_t ticket, int64_t limit);
 
 /* `more`: so many further elements of the array follow. */
 void hr_resp_put_verdict(struct hr_packer *out, const struct hr_resp_verdict *verdict, uint32_t more);
@@ -242,5 +246,6 @@ bool hr_script_cache_find(struct hr_span hex, struct hr_script *ret_script);
 void hr_resp_throttle(const struct hr_resp_command *command);
 void hr_resp_throttle_answer(struct hr_resp_session *session, uint32_t ticket,
                              const struct hr_response_decision *decision);
+void hr_resp_throttle_fault(struct hr_resp_session *session, uint32_t ticket, const struct hr_fault *fault);
 
 #endif

@@ -1,3 +1,4 @@
+#include "node/door/common/common.h"
 #include "node/door/resp/resp.h"
 
 void hr_resp_reply(struct hr_resp_session *session, uint32_t ticket, struct hr_span reply)
@@ -47,6 +48,13 @@ void hr_resp_reply_verdict(struct hr_resp_session *session, uint32_t ticket, con
     struct hr_packer out = {.at = bytes, .room = sizeof(bytes)};
     hr_resp_put_verdict(&out, verdict, 0);
     hr_resp_reply(session, ticket, hr_packer_bytes(&out));
+}
+
+void hr_resp_reply_overloaded(struct hr_resp_session *session, uint32_t ticket, int64_t limit)
+{
+    const int64_t wait_s = HR_DENIAL_OVERLOADED.retry_after_s;
+    const struct hr_resp_verdict verdict = {.denied = true, .limit = limit, .retry_s = wait_s, .reset_s = wait_s};
+    hr_resp_reply_verdict(session, ticket, &verdict);
 }
 
 void hr_resp_refuse(const struct hr_resp_command *command, const char *words)

@@ -79,8 +79,9 @@ void hr_resp_throttle(const struct hr_resp_command *command)
     } else if (numbers.max_burst < 0) {
         reply_without_bucket(command, numbers.quantity);
     } else {
-        *hr_resp_pending(command->session, command->ticket) =
-            (struct hr_resp_pending){.wait = HR_RESP_THROTTLE, .throttle = {numbers.count, numbers.period_s}};
+        *hr_resp_pending(command->session, command->ticket) = (struct hr_resp_pending){
+            .wait = HR_RESP_THROTTLE,
+            .throttle = {numbers.max_burst + 1, numbers.count, numbers.period_s, numbers.quantity < 0}};
         submit(command, &numbers);
     }
 }
@@ -115,4 +116,14 @@ void hr_resp_throttle_answer(struct hr_resp_session *session, uint32_t ticket,
         verdict.reset_s = cut_seconds(row->reset_after_ms, is_reset_whole(hr_resp_pending(session, ticket), row));
     }
     hr_resp_reply_verdict(session, ticket, &verdict);
+}
+
+void hr_resp_throttle_fault(struct hr_resp_session *session, uint32_t ticket, const struct hr_fault *fault)
+{
+    const struct hr_resp_pending *pending = hr_resp_pending(session, ticket);
+    if (hr_fault_is_overload(fault) && !pending->throttle.is_refund) {
+        hr_resp_reply_overloaded(session, ticket, pending->throttle.burst);
+    } else {
+        hr_resp_reply_fault(session, ticket, fault);
+    }
 }

@@ -6,8 +6,12 @@ import pathlib
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "region"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "doors"))
 import case
 import cluster
+import envoy_nodes
+import grpc_wire
+import redis_node
 import rpc
 
 QUOTA, CONNECTIONS, EACH = 100_000, 5, 800
@@ -24,13 +28,16 @@ def problems(node):
     return [problem["kind"] for problem in node.ask("status")["problems"]]
 
 
-def remote_keys(node, count):
-    """Keys whose counters another node owns."""
+def remote_keys(node, count, peek=None):
+    """Keys whose counters another node owns. `peek` asks the node about a key."""
     keys = (f"key-{number}" for number in range(1000))
     found = []
     while len(found) < count:
         key, before = next(keys), node.ask("status")["cluster"]["calls_sent"]
-        case.remaining(node, {"api_key": key})
+        if peek is None:
+            case.remaining(node, {"api_key": key})
+        else:
+            peek(key)
         if node.ask("status")["cluster"]["calls_sent"] > before:
             found.append(key)
     return found
@@ -41,14 +48,19 @@ def checks(key, count):
 
 
 class Overload(case.Case):
-    def test_a_flood_of_one_key_is_refused_by_name_and_others_are_served(self):
+    def start_with_door(self, door, more=""):
+        """A node of a started region, and the port of its door."""
         region = self.region(case.limits_file(f"name: monthly, key: [api_key], quota: {QUOTA}/month"),
                              deadline="10s", workers=1)
         node = region.nodes[0]
         node.write(http=True)
-        api_port, file = node.rpc_port + 2000, pathlib.Path(node.file)
-        file.write_text(file.read_text().replace("listen: {", f'listen: {{api: "{node.host}:{api_port}", '))
+        port, file = node.rpc_port + 2000, pathlib.Path(node.file)
+        file.write_text(file.read_text().replace("listen: {", f'listen: {{{door}: "{node.host}:{port}", ') + more)
         region.start()
+        return node, port
+
+    def test_a_flood_of_one_key_is_refused_by_name_and_others_are_served(self):
+        node, api_port = self.start_with_door("api")
         flooder, honest = remote_keys(node, 2)
         *floods, customer = [self.enterContext(contextlib.closing(node.client())) for _ in range(CONNECTIONS + 1)]
         gateway = self.enterContext(contextlib.closing(http.client.HTTPConnection(node.host, api_port)))
@@ -83,6 +95,50 @@ class Overload(case.Case):
         cluster.until("refusals spend nothing",
                       lambda: case.remaining(node, {"api_key": flooder}) == QUOTA - admitted)
         cluster.until("the problem ends", lambda: "overloaded" not in problems(node))
+
+    def test_envoy_does_not_repeat_a_refused_check_without_its_id(self):
+        node, port = self.start_with_door("grpc", "envoy: {native_domains: [edge]}\n")
+        flooder, = remote_keys(node, 1)
+        floods = [self.enterContext(contextlib.closing(node.client())) for _ in range(CONNECTIONS)]
+        envoy = self.enterContext(grpc_wire.Connection(node.host, port))
+        request = envoy_nodes.request("edge", f"api_key={flooder}")
+        self.assertEqual(envoy.should_rate_limit(request)["overallCode"], "OK")
+        for client in floods:
+            client.ask("status")
+        flood = checks(flooder, EACH)
+
+        node.pause()
+        for client in floods:
+            client.socket.sendall(flood)
+        stream = envoy.begin(grpc_wire.SHOULD_RATE_LIMIT, grpc_wire.encode_request(request), **{"headroom-id": "1"})
+        node.resume()
+
+        refused = sum(client.next()[1] is not None for client in floods for _ in range(EACH))
+        self.assertIn(b"overloaded", envoy.wait(stream).body)
+        self.assertEqual(metric(node, "headroom_overload_refusals_total"), refused + 1)
+
+    def test_the_redis_port_denies_instead_of_failing(self):
+        node, node.redis_port = self.start_with_door("redis")
+        clients = [self.enterContext(contextlib.closing(redis_node.Client(node))) for _ in range(48)]
+        bucket = (QUOTA - 1, 1, 86400)
+        throttled, = remote_keys(node, 1, lambda key: clients[0].ask("CL.THROTTLE", key, *bucket, 0))
+        checked, = remote_keys(node, 1)
+        for command, limit in (("CL.THROTTLE", throttled, *bucket), QUOTA), (("HR.CHECK", 1, "api_key", checked), -1):
+            for client in clients:
+                client.ask("PING")
+            before = metric(node, "headroom_overload_refusals_total")
+
+            node.pause()
+            for client in clients:
+                client.socket.sendall(redis_node.encode(*command) * 60)
+            node.resume()
+
+            replies = [client.read() for client in clients for _ in range(60)]
+            denials = [reply for reply in replies if reply[0] != 0]
+            self.assertGreater(len(denials), 500)
+            for denial in denials:
+                self.assertEqual(denial, [1, limit, 0, 1, 1])
+            self.assertEqual(metric(node, "headroom_overload_refusals_total") - before, len(denials))
 
 
 if __name__ == "__main__":
