@@ -121,20 +121,15 @@ static void finish(struct hr_core *core, const struct hr_request_id *id, const s
     }
 }
 
-/* Handles the lack of a free coordinator. When an owner goes silent, all its requests briefly need one at once, so
- * those wait instead of failing. */
-static void refuse_or_keep(struct hr_core *core, const struct hr_local_job *local, struct hr_now now)
+/* When an owner goes silent, all its requests briefly need a coordinator at once. That is no overload. */
+static void await_coordinator(struct hr_core *core, const struct hr_local_job *local, struct hr_now now)
 {
     const struct hr_touches *touches = local->coordinator.touches;
     bool falls_back = local->coordinator.unanswered.members[0] != 0;
     for (uint32_t i = 0; i < touches->count; i++) {
         falls_back |= hr_core_place_for(core, touches->at[i].counter, now).kind == HR_PLACE_NOBODY;
     }
-    if (falls_back) {
-        hr_router_defer(core->router, local->job, "too many multi-node requests are in flight", now);
-    } else {
-        hr_router_shed(core->router, local->job, now.steady);
-    }
+    hr_router_await_coordinator(core->router, local->job, falls_back, now.steady);
 }
 
 static void coordinate(struct hr_core *core, const struct hr_local_job *local, struct hr_now now)
@@ -146,7 +141,7 @@ static void coordinate(struct hr_core *core, const struct hr_local_job *local, s
     request.wants_values = hr_observers_need_values(core->parts.observers, hr_observers_draw_for(local->job));
     if (hr_holds_coordinate(core->holds, &request, now) != HR_OK) {
         finish(core, &request.id, NULL, now.steady);
-        refuse_or_keep(core, local, now);
+        await_coordinator(core, local, now);
     }
     hr_shard_note_change(core->shard, now.steady);
 }

@@ -220,6 +220,11 @@ hr_ns hr_holds_deadline(const struct hr_holds *holds)
     return hr_min(is_idle ? INT64_MAX : holds->context.wake_at, hr_deferred_deadline(&holds->coordinator.deferred));
 }
 
+uint32_t hr_holds_free_coordinators(const struct hr_holds *holds)
+{
+    return holds->context.config.coordinators_max - holds->coordinator.slots.count;
+}
+
 bool hr_holds_has_done(const struct hr_holds *holds)
 {
     return holds->coordinator.done_head != 0;

@@ -138,6 +138,9 @@ struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_b
 HR_MUST enum hr_err hr_holds_coordinate(struct hr_holds *holds, const struct hr_coordinator_request *request,
                                         struct hr_now now);
 
+/* How many more requests hr_holds_coordinate would accept. */
+uint32_t hr_holds_free_coordinators(const struct hr_holds *holds);
+
 /* Call instead of hr_holds_coordinate for a check whose id has a remembered denial. */
 void hr_holds_repeat_denial(struct hr_holds *holds, const struct hr_coordinator_request *request, struct hr_now now);
 

@@ -41,6 +41,7 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
     hr_fair_queue_init(&parts.queue, config->jobs_max, bump);
     parts.gathers = hr_bump_take(bump, gathers_max, sizeof(struct hr_gather), 64);
     parts.ready = parts.gathered = (struct hr_job_list){HR_ROUTER_NONE, HR_ROUTER_NONE};
+    parts.blocked_checks = parts.blocked_others = parts.ready;
     for (uint32_t i = 0; i < HR_JOB_LISTS; i++) {
         parts.answered.all[i] = parts.out.all[i] = parts.ready;
     }
@@ -284,10 +285,30 @@ static void tick_job(struct hr_router *router, struct hr_job *job, hr_ns now)
     }
 }
 
+/* Takes the jobs that have waited too long for a coordinator out of the list. */
+static void tick_blocked(struct hr_router *router, struct hr_job_list *list, hr_ns now)
+{
+    struct hr_job_list before = *list;
+    *list = (struct hr_job_list){HR_ROUTER_NONE, HR_ROUTER_NONE};
+    while (before.head != HR_ROUTER_NONE) {
+        struct hr_job *job = hr_job_pop(router, &before);
+        hr_assert(job->state == HR_JOB_BLOCKED);
+        if (now < job->resume_at) {
+            hr_job_push(router, list, job);
+        } else if (job->may_be_refused) {
+            hr_job_refuse(router, job, now);
+        } else {
+            hr_job_defer_or_return(router, job, "too many multi-node requests are in flight", now);
+        }
+    }
+}
+
 static hr_ns wake_of(const struct hr_job *job)
 {
-    bool has_deadline = job->state == HR_JOB_ASKING || job->state == HR_JOB_PARKED;
-    return job->state == HR_JOB_DEFERRED ? job->resume_at : has_deadline ? job->deadline : INT64_MAX;
+    if (job->state == HR_JOB_DEFERRED || job->state == HR_JOB_BLOCKED) {
+        return job->resume_at;
+    }
+    return job->state == HR_JOB_ASKING || job->state == HR_JOB_PARKED ? job->deadline : INT64_MAX;
 }
 
 /* Usually nothing is due, because answers come long before their deadlines. */
@@ -298,6 +319,8 @@ void hr_router_tick(struct hr_router *router, struct hr_now now)
         return;
     }
     router->wake_at = INT64_MAX;
+    tick_blocked(router, &router->blocked_others, now.steady);
+    tick_blocked(router, &router->blocked_checks, now.steady);
     for (uint32_t i = router->slots.count; i-- > 0;) {
         struct hr_job *job = &router->jobs[router->slots.order[i]];
         tick_job(router, job, now.steady);
@@ -315,7 +338,8 @@ hr_ns hr_router_deadline(const struct hr_router *router)
 
 bool hr_router_has_ready(const struct hr_router *router)
 {
-    return router->ready.head != HR_ROUTER_NONE || hr_router_may_begin_queued(router);
+    return router->ready.head != HR_ROUTER_NONE || hr_router_may_begin_queued(router) ||
+           hr_router_may_unblock(router, 0);
 }
 
 bool hr_router_has_answer(const struct hr_router *router)

@@ -54,7 +54,7 @@ struct hr_job *hr_job_find_local(const struct hr_router *router, uint64_t id)
     return job->id == id && (job->state == HR_JOB_LOCAL || job->state == HR_JOB_PARKED) ? job : NULL;
 }
 
-static void push_job(struct hr_router *router, struct hr_job_list *list, struct hr_job *job)
+void hr_job_push(struct hr_router *router, struct hr_job_list *list, struct hr_job *job)
 {
     uint32_t index = hr_job_index(router, job);
     job->next = HR_ROUTER_NONE;
@@ -80,7 +80,7 @@ struct hr_job *hr_job_pop(struct hr_router *router, struct hr_job_list *list)
 void hr_job_make_ready(struct hr_router *router, struct hr_job *job)
 {
     job->state = HR_JOB_READY;
-    push_job(router, &router->ready, job);
+    hr_job_push(router, &router->ready, job);
 }
 
 /* Hashes a connection or member to a list. */
@@ -190,7 +190,7 @@ void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const st
     } else {
         uint32_t list = list_of(job->asker.connection);
         router->answered.mask |= 1U << list;
-        push_job(router, &router->answered.all[list], job);
+        hr_job_push(router, &router->answered.all[list], job);
     }
 }
 

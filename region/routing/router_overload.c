@@ -22,10 +22,14 @@ bool hr_router_is_overloaded(const struct hr_router *router, hr_ns now)
     return now < router->overloaded_until;
 }
 
-void hr_router_shed(struct hr_router *router, uint64_t id, hr_ns now)
+/* The later parts of a check_many then begin at once. Otherwise each group of them would wait for its own refusal. */
+void hr_job_refuse(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
     hr_router_count_overload(router, now);
-    hr_router_fail(router, id, HR_CODE_RESOURCE_EXHAUSTED, HR_OVERLOADED_TEXT);
+    hr_job_fail(router, job, HR_CODE_RESOURCE_EXHAUSTED, HR_OVERLOADED_TEXT);
+    while (job->gather != HR_ROUTER_NONE && router->gathers[job->gather].coming != HR_ROUTER_NONE) {
+        hr_gather_begin_part(router, &router->gathers[job->gather]);
+    }
 }
 
 static uint32_t unreserved(uint32_t max, uint32_t used)
@@ -55,10 +59,17 @@ void hr_job_enter_window(struct hr_router *router, struct hr_job *job)
     router->window.used++;
 }
 
-/* A check gives its place back after half of its deadline, so that a silent owner cannot hold up all other checks. */
-static hr_ns leaves_window_at(const struct hr_job *job)
+/* A longer deadline is configured where the network is slow. */
+static hr_ns queued_ns_max(const struct hr_router *router)
 {
-    return job->began_at + job->first_wait_ns / 2;
+    return hr_max(router->config.deadline_ns, (hr_ns)QUEUED_NS_MAX);
+}
+
+/* A check gives its place back after half of its deadline, so that a silent owner cannot hold up all other checks.
+ * The deadline of a strict cap is too long for that: the queued checks would be refused first. */
+static hr_ns leaves_window_at(const struct hr_router *router, const struct hr_job *job)
+{
+    return job->began_at + hr_min(job->first_wait_ns, queued_ns_max(router)) / 2;
 }
 
 void hr_job_begin_timing(struct hr_router *router, struct hr_job *job, hr_ns now)
@@ -66,7 +77,7 @@ void hr_job_begin_timing(struct hr_router *router, struct hr_job *job, hr_ns now
     if (job->is_in_window && job->first_wait_ns == 0) {
         job->began_at = now;
         job->first_wait_ns = job->deadline - now;
-        router->window_wake_at = hr_min(router->window_wake_at, leaves_window_at(job));
+        router->window_wake_at = hr_min(router->window_wake_at, leaves_window_at(router, job));
     }
 }
 
@@ -94,12 +105,38 @@ void hr_router_begin_queued(struct hr_router *router)
     }
 }
 
+/* --- the wait for a coordinator --- */
+
+/* The windows of all workers together allow more checks than one worker can coordinate. Refusing the excess at once
+ * would hit any key. If it waits, answers slow down, the windows shrink, and the fair queues choose what to refuse.
+ *
+ * A job waits for half of the time that it has left. The deadline of a client's job restarts afterwards. */
+void hr_router_await_coordinator(struct hr_router *router, uint64_t id, bool falls_back, hr_ns now)
+{
+    struct hr_job *job = hr_job_find_local(router, id);
+    hr_assert(job != NULL && job->is_coordinated);
+    const bool is_check = job->method == HR_METHOD_CHECK;
+    job->state = HR_JOB_BLOCKED;
+    job->may_be_refused = is_check && !falls_back;
+    job->resume_at = now + (job->deadline - now) / 2;
+    if (job->hops == 0) {
+        job->deadline = 0;
+    }
+    hr_job_push(router, is_check ? &router->blocked_checks : &router->blocked_others, job);
+    hr_router_wake_by(router, job->resume_at);
+}
+
+bool hr_router_may_unblock(const struct hr_router *router, uint32_t promised)
+{
+    return (router->blocked_checks.head != HR_ROUTER_NONE || router->blocked_others.head != HR_ROUTER_NONE) &&
+           hr_holds_free_coordinators(router->config.holds) > promised;
+}
+
 /* --- time --- */
 
-/* A longer deadline is configured where the network is slow. */
 static hr_ns oldest_expires_at(const struct hr_router *router)
 {
-    return hr_fair_queue_oldest_at(&router->queue) + hr_max(router->config.deadline_ns, (hr_ns)QUEUED_NS_MAX);
+    return hr_fair_queue_oldest_at(&router->queue) + queued_ns_max(router);
 }
 
 static void free_overdue_places(struct hr_router *router, hr_ns now)
@@ -110,10 +147,10 @@ static void free_overdue_places(struct hr_router *router, hr_ns now)
         if (!job->is_in_window || job->first_wait_ns == 0) {
             continue;
         }
-        if (now >= leaves_window_at(job)) {
+        if (now >= leaves_window_at(router, job)) {
             hr_job_leave_window(router, job);
         } else {
-            router->window_wake_at = hr_min(router->window_wake_at, leaves_window_at(job));
+            router->window_wake_at = hr_min(router->window_wake_at, leaves_window_at(router, job));
         }
     }
 }
@@ -123,8 +160,7 @@ void hr_router_tick_queue(struct hr_router *router, hr_ns now)
     while (router->queue.count > 0 && now >= oldest_expires_at(router)) {
         struct hr_job *job = &router->jobs[hr_fair_queue_pop_oldest(&router->queue)];
         hr_assert(job->state == HR_JOB_QUEUED);
-        hr_router_count_overload(router, now);
-        hr_job_fail(router, job, HR_CODE_RESOURCE_EXHAUSTED, HR_OVERLOADED_TEXT);
+        hr_job_refuse(router, job, now);
     }
     if (router->queue.count > 0 && now >= router->window_wake_at) {
         free_overdue_places(router, now);

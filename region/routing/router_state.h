@@ -1,7 +1,7 @@
 /* Private state of the router. Each of its files calls only those listed before it:
  *
  *   router_jobs.c      requests from arrival to answer
- *   router_overload.c  the window and queue of clients' checks
+ *   router_overload.c  the window and queue of clients' checks, and the wait for a coordinator
  *   router_anchor.c    where an id is remembered
  *   router_hot.c       hot counters
  *   router_route.c     builds a request's route (route.h), and takes its step
@@ -31,6 +31,7 @@ enum hr_job_state {
     HR_JOB_QUEUED,
     HR_JOB_READY,
     HR_JOB_DEFERRED,
+    HR_JOB_BLOCKED,
     HR_JOB_LOCAL,
     HR_JOB_PARKED, /* like LOCAL, for a remote job that waits for the store under its deadline */
     HR_JOB_ASKING,
@@ -48,6 +49,7 @@ struct hr_job {
     bool is_out;
     bool needs_window; /* a part of a check_many that has not had a place in the window yet */
     bool is_in_window;
+    bool may_be_refused;  /* BLOCKED: for overload, at resume_at */
     bool is_coordinated;  /* LOCAL: the coordinator has it, and notes its execution */
     bool takes_compact;   /* remote: as in hr_wire_call */
     bool has_looked_back; /* for its id, at its earlier anchor */
@@ -64,7 +66,7 @@ struct hr_job {
     struct hr_asker asker;         /* of a client's request */
     uint32_t gather;               /* index of its check_many; HR_ROUTER_NONE: it is no part of one */
     uint32_t next_part;            /* of the same check_many */
-    uint32_t next, next_out;       /* links of the ready or answered list, and of the outgoing list */
+    uint32_t next, next_out;       /* links of the ready, blocked or answered list, and of the outgoing list */
     struct hr_denial denial;       /* while it waits for holds */
     struct hr_decoded_check known; /* valid if counters.is_known */
 };
@@ -104,6 +106,7 @@ struct hr_router {
     uint32_t gather_free;
     struct hr_gather *gathers;
     struct hr_job_list ready, gathered;
+    struct hr_job_list blocked_checks, blocked_others;
     struct hr_job_lists answered, out;
     hr_ns wake_at; /* no timer is due before this */
     hr_ns min_deadline_ns;
@@ -138,6 +141,8 @@ struct hr_job *hr_job_find_local(const struct hr_router *router, uint64_t id);
 uint32_t hr_job_index(const struct hr_router *router, const struct hr_job *job);
 
 void hr_job_make_ready(struct hr_router *router, struct hr_job *job);
+
+void hr_job_push(struct hr_router *router, struct hr_job_list *list, struct hr_job *job);
 
 /* Pops the first job of a list that is not empty. */
 struct hr_job *hr_job_pop(struct hr_router *router, struct hr_job_list *list);
@@ -175,6 +180,7 @@ void hr_gather_begin_part(struct hr_router *router, struct hr_gather *gather);
 /* --- router_overload.c --- */
 
 void hr_router_count_overload(struct hr_router *router, hr_ns now);
+void hr_job_refuse(struct hr_router *router, struct hr_job *job, hr_ns now);
 
 /* How many more of the clients' checks with params of this size may be accepted. */
 uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params_bytes);
@@ -190,6 +196,9 @@ void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_
 /* begin_queued makes queued checks ready, while the window has room. */
 bool hr_router_may_begin_queued(const struct hr_router *router);
 void hr_router_begin_queued(struct hr_router *router);
+
+/* True if a job is blocked, and more than `promised` coordinators are free. */
+bool hr_router_may_unblock(const struct hr_router *router, uint32_t promised);
 
 void hr_router_tick_queue(struct hr_router *router, hr_ns now);
 hr_ns hr_router_queue_deadline(const struct hr_router *router);
@@ -228,6 +237,9 @@ bool hr_router_is_hot_touch(struct hr_router *router, const struct hr_job *job, 
 /* Forwards the job at once if `known` (which may be NULL) shows that it is remote, and else makes it ready. */
 void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_decoded_check *known, hr_ns deadline,
                   struct hr_now now);
+
+/* Defers a client's request, whose deadline restarts at the retry. Another node's request is returned with NOT_NOW. */
+void hr_job_defer_or_return(struct hr_router *router, struct hr_job *job, const char *why, hr_ns now);
 
 /* Defers a request for a moving partition. It waits without a deadline at the node that the client asked, which is the
  * first to learn where the partition went. */

@@ -283,6 +283,11 @@ void sim_set_level(struct sim *sim, uint32_t level)
     }
 }
 
+void sim_set_min_deadline(struct sim *sim, uint32_t node, hr_ns min_deadline_ns)
+{
+    hr_router_set_min_deadline(sim->nodes[node].router, min_deadline_ns);
+}
+
 void sim_set_nobody(struct sim *sim, uint32_t partition, bool is_nobody)
 {
     sim->is_nobody[partition] = is_nobody;
@@ -352,7 +357,8 @@ static void serve(struct sim_node *node, const struct hr_local_job *local)
 static void coordinator(struct sim_node *node, const struct hr_local_job *local)
 {
     if (hr_holds_coordinate(node->holds, &local->coordinator, node->sim->now) != HR_OK) {
-        hr_router_fail(node->router, local->job, HR_CODE_RESOURCE_EXHAUSTED, "too many");
+        const bool falls_back = local->coordinator.unanswered.members[0] != 0;
+        hr_router_await_coordinator(node->router, local->job, falls_back, node->sim->now.steady);
     }
 }
 

@@ -58,6 +58,9 @@ void sim_set_workers(struct sim *sim, uint32_t count);
 /* The protocol level of all members. It is HR_PROTOCOL_LEVEL_MIN at first. */
 void sim_set_level(struct sim *sim, uint32_t level);
 
+/* As hr_router_set_min_deadline. */
+void sim_set_min_deadline(struct sim *sim, uint32_t node, hr_ns min_deadline_ns);
+
 /* A request that the router does not accept fails the test, unless this was called. */
 void sim_allow_refusals(struct sim *sim);
 

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -171,6 +172,111 @@ static void a_dead_owner_does_not_hold_up_the_others(void **state)
     sim_close(sim);
 }
 
+static void a_check_many_in_a_flood_is_answered_in_time(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(slow);
+    const char *batch[600];
+    for (uint32_t i = 0; i < COUNT(batch); i++) {
+        batch[i] = FLOODER;
+    }
+    uint32_t many = 0;
+    for (uint32_t ms = 0; ms < 400; ms++) {
+        if (ms == 150) {
+            many = sim_check_many(sim, 0, batch, COUNT(batch));
+        }
+        flood_a_moment(sim);
+    }
+    assert_false(sim_request(sim, many)->is_fault);
+    assert_in_range(took(sim_request(sim, many)), 0, MS(210));
+    sim_close(sim);
+}
+
+/* A strict cap's check waits 250 ms for a silent owner. */
+static void checks_with_a_long_deadline_do_not_hold_up_the_others(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    char to_dead[32], to_living[32];
+    for (uint32_t user = 0; user < 50; user++) {
+        char attributes[32];
+        (void)snprintf(attributes, sizeof(attributes), "user=%u", user);
+        memcpy(sim_owner(sim, sim_partition(sim, 0, attributes)) == 2 ? to_dead : to_living, attributes, 32);
+    }
+    sim_crash(sim, 2);
+    sim_set_min_deadline(sim, 0, HR_STRICT_DEADLINE_NS);
+    for (uint32_t i = 0; i < WINDOW_MAX; i++) {
+        (void)sim_check(sim, 0, to_dead, 1, false);
+    }
+    const uint32_t check = sim_check(sim, 0, to_living, 1, false);
+    sim_run(sim, MS(110));
+    assert_true(is_admitted_exactly(sim_request(sim, check)));
+    sim_close(sim);
+}
+
+/* Node 1 owns the counters of users, and node 2 those of addresses. So node 1 coordinates the checks that it is asked,
+ * and those of node 0: together more than it has coordinators. */
+static struct sim *open_region_of_two_limits(const char *const *requests, uint32_t count)
+{
+    static const struct hr_span keys[] = {{"user", 4}, {"ip", 2}};
+    const struct hr_rule rule = {.algorithm = HR_QUOTA, .unit = HR_HOUR, .capacity = CAPACITY};
+    const struct hr_limit limits[] = {
+        {.name = HR_SPAN("a-user"), .key = &keys[0], .key_count = 1, .rule = rule, .durability = HR_MEMORY},
+        {.name = HR_SPAN("b-address"), .key = &keys[1], .key_count = 1, .rule = rule, .durability = HR_MEMORY}};
+    struct sim *sim = sim_open(1, 3, limits, COUNT(limits), quick);
+    for (uint32_t i = 0; i < count; i++) {
+        sim_own(sim, sim_partition(sim, 0, requests[i]), 1);
+        sim_own(sim, sim_partition(sim, 1, requests[i]), 2);
+    }
+    sim_allow_refusals(sim);
+    return sim;
+}
+
+static void other_keys_and_refunds_pass_a_flood_that_takes_all_coordinators(void **state)
+{
+    (void)state;
+    static const char *const requests[] = {"user=flooder ip=1", "user=honest ip=2"};
+    struct sim *sim = open_region_of_two_limits(requests, COUNT(requests));
+    uint32_t checks[16], refunds[16];
+    for (uint32_t ms = 0; ms < COUNT(checks); ms++) {
+        for (uint32_t i = 0; i < 480; i++) {
+            (void)sim_check(sim, i % 2, requests[0], 1, false);
+        }
+        checks[ms] = sim_check(sim, ms % 2, requests[1], 2, false);
+        refunds[ms] = sim_refund(sim, ms % 2, requests[0], 1);
+        sim_run(sim, MS(1));
+    }
+    sim_run(sim, MS(200));
+    for (uint32_t i = 0; i < COUNT(checks); i++) {
+        assert_true(is_admitted_exactly(sim_request(sim, checks[i])));
+        assert_false(sim_request(sim, refunds[i])->is_fault);
+        assert_in_range(took(sim_request(sim, refunds[i])), 0, MS(6));
+    }
+    assert_true(hr_router_counts(sim_router(sim, 1)).overloaded > 0);
+    assert_int_equal(hr_router_job_count(sim_router(sim, 1)), 0);
+    sim_close(sim);
+}
+
+static void a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not(void **state)
+{
+    (void)state;
+    static const char *const requests[] = {"user=first ip=1", "user=second ip=2"};
+    struct sim *sim = open_region_of_two_limits(requests, COUNT(requests));
+    (void)sim_check(sim, 0, requests[1], 5, false);
+    sim_run(sim, MS(10));
+    sim_set_net(sim, (struct sim_net){.delay_min = MS(8), .delay_max = MS(8)});
+    for (uint32_t i = 0; i < WINDOW_MAX; i++) { /* each takes a coordinator for 16 ms */
+        (void)sim_check(sim, 1, requests[0], 1, false);
+    }
+    sim_set_net(sim, quick);
+    const uint32_t check = sim_check(sim, 0, requests[1], 1, false), refund = sim_refund(sim, 1, requests[1], 2);
+    sim_run(sim, MS(100));
+    assert_true(sim_request(sim, check)->is_overload);
+    assert_true(sim_request(sim, refund)->flag);
+    assert_int_equal(sim_remaining(sim, 0, requests[1]), CAPACITY - 3);
+    sim_close(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +285,10 @@ int main(void)
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood),
         cmocka_unit_test(the_window_grows_again_once_answers_are_quick),
         cmocka_unit_test(a_dead_owner_does_not_hold_up_the_others),
+        cmocka_unit_test(a_check_many_in_a_flood_is_answered_in_time),
+        cmocka_unit_test(checks_with_a_long_deadline_do_not_hold_up_the_others),
+        cmocka_unit_test(other_keys_and_refunds_pass_a_flood_that_takes_all_coordinators),
+        cmocka_unit_test(a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
