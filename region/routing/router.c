@@ -8,15 +8,16 @@
  * first and miss their deadlines. */
 #define PARTS_TOGETHER 128
 
-/* The window takes at most this fraction of the jobs, which is also what a worker can coordinate at a time. */
+/* The window takes at most this fraction of the jobs, and no more than a worker can coordinate at a time. */
 #define WINDOW_PARTS 8
+#define WINDOW_SIZE_MAX 512U
 
 /* --- memory --- */
 
 /* The workers of a standalone node never give up on each other, so only the jobs bound their checks. */
 static uint32_t window_size_max(const struct hr_router_config *config)
 {
-    return config->is_one_process ? config->jobs_max : config->jobs_max / WINDOW_PARTS;
+    return config->is_one_process ? config->jobs_max : hr_min(config->jobs_max / WINDOW_PARTS, WINDOW_SIZE_MAX);
 }
 
 struct hr_router *hr_router_init(const struct hr_router_config *config, struct hr_bump *bump)

@@ -119,7 +119,7 @@ class Overload(case.Case):
 
     def test_the_redis_port_denies_instead_of_failing(self):
         node, node.redis_port = self.start_with_door("redis")
-        clients = [self.enterContext(contextlib.closing(redis_node.Client(node))) for _ in range(48)]
+        clients = [self.enterContext(contextlib.closing(redis_node.Client(node))) for _ in range(64)]
         bucket = (QUOTA - 1, 1, 86400)
         throttled, = remote_keys(node, 1, lambda key: clients[0].ask("CL.THROTTLE", key, *bucket, 0))
         checked, = remote_keys(node, 1)
