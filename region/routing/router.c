@@ -286,6 +286,12 @@ static void tick_job(struct hr_router *router, struct hr_job *job, hr_ns now)
     }
 }
 
+/* True for a client's check that cannot be deferred again. It would fail as unavailable, and its caller fail open. */
+static bool is_check_out_of_time(const struct hr_job *job, hr_ns now)
+{
+    return job->method == HR_METHOD_CHECK && job->hops == 0 && now >= job->defer_until;
+}
+
 /* Takes the jobs that have waited too long for a coordinator out of the list. */
 static void tick_blocked(struct hr_router *router, struct hr_job_list *list, hr_ns now)
 {
@@ -296,7 +302,7 @@ static void tick_blocked(struct hr_router *router, struct hr_job_list *list, hr_
         hr_assert(job->state == HR_JOB_BLOCKED);
         if (now < job->resume_at) {
             hr_job_push(router, list, job);
-        } else if (job->may_be_refused) {
+        } else if (job->may_be_refused || is_check_out_of_time(job, now)) {
             hr_job_refuse(router, job, now);
         } else {
             hr_job_defer_or_return(router, job, "too many multi-node requests are in flight", now);

@@ -277,6 +277,27 @@ static void a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not(void
     sim_close(sim);
 }
 
+/* Callers would fail open on UNAVAILABLE. */
+static void a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end(void **state)
+{
+    (void)state;
+    static const char *const requests[] = {"user=flooder ip=1"};
+    struct sim *sim = open_region_of_two_limits(requests, COUNT(requests));
+    sim_set_net(sim, (struct sim_net){.delay_min = MS(5000), .delay_max = MS(5000)}); /* alive, but late */
+    for (uint32_t i = 0; i < 2 * WINDOW_MAX; i++) {
+        (void)sim_check(sim, 0, requests[0], 1, false);
+    }
+    sim_run(sim, MS(35)); /* all have given up on the first owner, and half of them have a coordinator */
+    sim_stall_next(sim, HR_CALL_DEFER_NS);
+    (void)sim_check(sim, 0, requests[0], 1, false);
+    sim_run(sim, MS(200));
+    for (uint32_t i = 0; i < sim_request_count(sim); i++) {
+        const struct sim_request *request = sim_request(sim, i);
+        assert_true(request->is_answered && (!request->is_fault || request->is_overload));
+    }
+    sim_close(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -289,6 +310,7 @@ int main(void)
         cmocka_unit_test(checks_with_a_long_deadline_do_not_hold_up_the_others),
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood_that_takes_all_coordinators),
         cmocka_unit_test(a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not),
+        cmocka_unit_test(a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
