@@ -80,6 +80,7 @@ struct region {
     uint64_t moves, shifts; /* as they were when last looked at */
     uint64_t forgot;        /* the moves that were forgiven last */
     struct hr_wall wall_min, wall_max;
+    hr_ns slowest_epoch; /* the Unix time at which the run began, by the clock that is now furthest behind */
 };
 
 /* What a node has decided alone of a counter. */
@@ -424,8 +425,9 @@ static void trim(struct region *region)
     }
 }
 
-static void note_walls(struct region *region, const struct hr_bounds_condition *condition)
+static void note_walls(struct region *region, const struct hr_bounds_condition *condition, hr_ns at)
 {
+    region->slowest_epoch = condition->wall_min.ns - at;
     region->wall_min.ns = hr_min(region->wall_min.ns, condition->wall_min.ns);
     region->wall_max.ns = hr_max(region->wall_max.ns, condition->wall_max.ns);
 }
@@ -446,17 +448,33 @@ static bool has_shifted(struct hr_bounds *bounds, uint32_t index, hr_ns at)
 
 /* --- outages --- */
 
-/* How often a quota may have been spent: once in each period that a clock of the region has been in. */
-static uint64_t count_periods(const struct region *region, const struct hr_rule *rule)
+static uint64_t count_periods_until(const struct region *region, const struct hr_rule *rule, struct hr_wall until)
 {
     struct hr_period period = hr_model_period_at(rule, region->wall_min.ns / HR_NS_PER_S - 1);
-    int64_t last = hr_model_period_at(rule, region->wall_max.ns / HR_NS_PER_S + 1).number;
+    int64_t last = hr_model_period_at(rule, until.ns / HR_NS_PER_S).number;
     uint64_t count = 1;
     while (period.number < last && count < 1000) {
         period = hr_model_period_at(rule, period.end_s);
         count++;
     }
     return count;
+}
+
+/* How often a quota may have been spent: once in each period that a clock of the region has been in. */
+static uint64_t count_periods(const struct region *region, const struct hr_rule *rule)
+{
+    return count_periods_until(region, rule, (struct hr_wall){region->wall_max.ns + HR_NS_PER_S});
+}
+
+/* The units that a quota's low model can take, at that time or later, without a debt. A debt ends with its period, but
+ * the model would carry it into the next. So only periods that have certainly begun give room. */
+static uint64_t room_without_debt(const struct hr_bounds *bounds, const struct region *region, uint32_t counter,
+                                  hr_ns at)
+{
+    const struct hr_wall earliest = {hr_max(region->slowest_epoch + at - SKEW_NS, region->wall_min.ns)};
+    struct hr_rule low = bounds->low[bounds->config.universe->counter_limits[counter]];
+    low.capacity *= count_periods_until(region, &limit_of(bounds, counter)->rule, earliest);
+    return hr_model_remaining(&region->bounds[counter].low, &low, steady(fast(at)));
 }
 
 static uint64_t minus(uint64_t a, uint64_t b)
@@ -511,7 +529,8 @@ static void end_outage(struct hr_bounds *bounds, struct region *region, hr_ns at
         bool is_kept = !has_moved || (limit->durability == HR_RESERVED && !region->is_wide);
         if (is_kept && limit->rule.algorithm == HR_QUOTA && count_periods(region, &limit->rule) == 1) {
             const struct hr_rule *low = &bounds->low[bounds->config.universe->counter_limits[i]];
-            enum hr_err err = hr_model_charge(&bound->low, low, bound->outage.degraded, steady(fast(at)), NO_LEASE);
+            uint64_t units = hr_min(bound->outage.degraded, room_without_debt(bounds, region, i, at));
+            enum hr_err err = hr_model_charge(&bound->low, low, units, steady(fast(at)), NO_LEASE);
             hr_assert(err == HR_OK); /* only lists allocate */
         }
     }
@@ -522,7 +541,7 @@ void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct 
 {
     struct region *region = &bounds->regions[index];
     const struct hr_bounds_marks marks = marks_of(bounds, region);
-    note_walls(region, condition);
+    note_walls(region, condition, at);
     bool is_struck = has_shifted(bounds, index, at) || condition->faults > 0 || region->faults > 0;
     region->is_wide |= condition->is_wide || (region->is_shaky && condition->faults > region->faults);
     if (is_struck) {
@@ -730,14 +749,13 @@ static enum hr_err admitted_of_cap(struct hr_bounds *bounds, const struct hr_bou
     return hr_model_charge(&bound->low, rule, touch->cost, now, NO_LEASE);
 }
 
-/* The debt of a window or quota ends with its period, of which the low model knows nothing. A run begins where a period
- * ends. */
+/* The debt of a window or quota ends with its period, of which the low model knows nothing. */
 static bool keeps_charge(struct hr_bounds *bounds, const struct hr_bounds_query *query,
                          const struct hr_sim_touch *touch)
 {
     enum hr_algorithm algorithm = limit_of(bounds, touch->counter)->rule.algorithm;
     if (algorithm == HR_QUOTA) {
-        return query->sent > SKEW_NS && fits_low(bounds, query, touch, touch->cost);
+        return touch->cost <= room_without_debt(bounds, &bounds->regions[query->region], touch->counter, query->sent);
     }
     return algorithm != HR_FIXED_WINDOW && algorithm != HR_SLIDING_WINDOW;
 }

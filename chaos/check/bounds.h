@@ -21,6 +21,7 @@
  *
  * A `charge` counts like an admitted request that needs no room. A refund or reset lowers the low bound when it is
  * sent. If the count is forgotten while a journal may still have the refund, that may lower the new count instead.
+ * A quota's debt ends with its period, so its low bound leaves out what a charge or the fallback adds beyond the limit.
  *
  * Thread: one at a time. Memory: heap. Time: since the run began. */
 #ifndef HR_CHAOS_CHECK_BOUNDS_H

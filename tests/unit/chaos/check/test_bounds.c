@@ -289,6 +289,68 @@ static void a_region_that_is_founded_twice_has_no_common_count_meanwhile(void **
     assert_int_equal(violations_of_look(fixture, 73 * S, 200), 1);
 }
 
+#define MONTH_ENDS_AT (40 * S)
+
+static void pass_near_a_new_month(struct fixture *fixture, hr_ns from, hr_ns until, uint32_t faults)
+{
+    const hr_ns february = S * 31 * 24 * 3600;
+    for (hr_ns at = from; at <= until; at += S) {
+        const struct hr_wall wall = {february - MONTH_ENDS_AT + at};
+        const struct hr_bounds_condition condition = {
+            .faults = faults, .safe_until = at, .wall_min = wall, .wall_max = wall};
+        hr_bounds_condition(fixture->bounds, 0, &condition, at);
+    }
+}
+
+static void charge(struct fixture *fixture, hr_ns sent, hr_ns at, uint32_t units)
+{
+    const struct hr_bounds_query asked = {.shape = fixture->shape, .sent = sent, .at = at, .adjusts = HR_ADJUST_CHARGE};
+    const struct hr_response_decision decision = told(false, 0);
+    for (uint32_t i = 0; i < units; i++) {
+        hr_bounds_ask(fixture->bounds, &asked);
+        assert_int_equal(hr_bounds_answer(fixture->bounds, &asked, &decision), HR_OK);
+    }
+}
+
+static void the_debt_of_the_fallback_ends_with_its_period(void **state)
+{
+    struct fixture *fixture = *state;
+    pass_near_a_new_month(fixture, S, 15 * S, 0);
+    for (uint32_t i = 0; i < 199; i++) {
+        answer(fixture, 15 * S, false);
+    }
+    pass_near_a_new_month(fixture, 16 * S, 17 * S, 1);
+    answer(fixture, 17 * S, true);
+    answer(fixture, 17 * S, true);
+    pass_near_a_new_month(fixture, 18 * S, 35 * S, 0);
+    assert_int_equal(violations_of_look(fixture, 35 * S, 1), 1);
+
+    pass_near_a_new_month(fixture, 36 * S, MONTH_ENDS_AT, 0);
+    assert_int_equal(violations_of_look(fixture, MONTH_ENDS_AT, 200), 0);
+    assert_int_equal(violations_of_look(fixture, MONTH_ENDS_AT, 201), 1);
+}
+
+static void the_debt_of_a_charge_ends_with_its_period(void **state)
+{
+    struct fixture *fixture = *state;
+    pass_near_a_new_month(fixture, S, 20 * S, 0);
+    charge(fixture, 20 * S, 20 * S, 200);
+    assert_int_equal(violations_of_look(fixture, 21 * S, 1), 1);
+
+    pass_near_a_new_month(fixture, 21 * S, MONTH_ENDS_AT - S, 0);
+    charge(fixture, MONTH_ENDS_AT - S / 2, MONTH_ENDS_AT - S / 2, 5);
+    pass_near_a_new_month(fixture, MONTH_ENDS_AT, 60 * S, 0);
+    assert_int_equal(violations_of_look(fixture, 60 * S, 200), 0);
+
+    charge(fixture, MONTH_ENDS_AT - S / 2, 60 * S, 5); /* its answer was held up */
+    assert_int_equal(violations_of_look(fixture, 61 * S, 200), 0);
+
+    pass_near_a_new_month(fixture, 61 * S, 62 * S, 0);
+    charge(fixture, 62 * S, 62 * S, 5);
+    assert_int_equal(violations_of_look(fixture, 63 * S, 195), 0);
+    assert_int_equal(violations_of_look(fixture, 63 * S, 196), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -298,6 +360,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_late_refund_may_outlast_the_count_that_it_was_for, set_up_quota, tear_down),
         cmocka_unit_test_setup_teardown(a_region_that_is_founded_twice_has_no_common_count_meanwhile, set_up_quota,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(the_debt_of_the_fallback_ends_with_its_period, set_up_quota, tear_down),
+        cmocka_unit_test_setup_teardown(the_debt_of_a_charge_ends_with_its_period, set_up_quota, tear_down),
         cmocka_unit_test_setup_teardown(a_slot_must_be_held_for_its_ttl, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_look_that_was_sent_before_a_charge_was_told_of_need_not_show_it, set_up,
                                         tear_down),
