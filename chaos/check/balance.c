@@ -285,6 +285,9 @@ void hr_balance_note(struct hr_balance *balance, enum hr_loose_event event, cons
             own->pending -= touch->cost;
             own->possible += doubts.lacked_limit ? touch->cost : 0;
             break;
+        case HR_LOOSE_SHED:
+            own->pending -= touch->cost;
+            break;
         case HR_LOOSE_LOST:
             own->pending -= touch->cost;
             own->possible += touch->cost;

@@ -312,6 +312,9 @@ static void end_charge(const struct hr_ledger_entry *entry, enum hr_loose_event 
     if (!is_repeat) {
         note_holds(entry);
     }
+    if (event == HR_LOOSE_SHED) {
+        return;
+    }
     if (query->has_other_limits && hr_entry_is_bucket(entry) && hr_limit_is_strict(entry->limit->limit)) {
         /* It may have been lowered. Then it refills more slowly, and may be empty when its numbers are back. */
         entry->account->unsettled = hr_max(entry->account->unsettled, entry->rule->capacity);

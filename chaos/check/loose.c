@@ -678,6 +678,7 @@ enum hr_err hr_loose_checker_note(struct hr_loose_checker *loose, enum hr_loose_
             note_decision(loose, query, &query->shape->touches[i], decision);
             break;
         case HR_LOOSE_REPEATED:
+        case HR_LOOSE_SHED:
             counter->pending -= cost;
             break;
         case HR_LOOSE_LOST:

@@ -58,6 +58,7 @@ enum hr_loose_event {
     HR_LOOSE_REPEATED, /* an earlier answer again, which cost nothing */
     HR_LOOSE_LOST,     /* an error or no answer: its cost is unknown */
     HR_LOOSE_PEEKED,
+    HR_LOOSE_SHED, /* refused for overload, which costs nothing */
 };
 
 struct hr_loose_checker;

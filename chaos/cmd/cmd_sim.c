@@ -539,7 +539,8 @@ static void print_sum(const struct run *run)
     (void)printf("%" PRIu64 " seeds passed, %" PRIu64 " failed; faults never injected:", run->passed, run->failed);
     bool struck_all = true;
     for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
-        if (run->strikes[strike] == 0 && (strike < HR_FAULT_KINDS || run->wishes.has_operator)) {
+        const bool is_unasked = strike == HR_STRIKE_OVERLOAD && (run->wishes.strikes & HR_STRIKE_BIT(strike)) == 0;
+        if (run->strikes[strike] == 0 && !is_unasked && (strike < HR_FAULT_KINDS || run->wishes.has_operator)) {
             (void)printf(" %s", hr_strike_forms[strike].name);
             struck_all = false;
         }

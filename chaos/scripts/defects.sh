@@ -17,6 +17,7 @@ table() {
     handed=chaos/defects/handed
     unstored=chaos/defects/unstored
     idle=chaos/defects/idle
+    overload="--limits chaos/defects/overload.yaml --schedule chaos/defects/overload.txt"
     reserved=chaos/defects/reserved.yaml
     starved="--limits $reserved --schedule chaos/defects/starved.txt"
     seen=chaos/defects/observed
@@ -66,6 +67,7 @@ silence-waits   1 1 3 150 90s
 share-free      2 1 3 150 90s
 fallback-blind  1 $fallback
 fallback-whole  1 $fallback
+busy-is-dead    1 1 3 200 28s --workload customers --keys 200 --flush 100ms $overload
 charge-lost     1 $fallback
 charge-twice    1 $fallback
 copy-dropped    1 1 3 400 80s --keys 10 --limits $spared.yaml --schedule chaos/defects/several.txt

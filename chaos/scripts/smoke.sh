@@ -696,6 +696,10 @@ kinds=twice,step-wall,disk-slow,disk-full,stop,disk-hang,narrow,cut-one-way,drif
 "$chaos" sim --workload fitted --seed 59109558741001 --regions 2 --nodes 3 --workers 1 --rps 300 --lasts 60s \
     --limits docs/examples/global/limits.yaml --faults "$kinds,limits-lower,swizzle" --layout spread
 
+# Busy owners and standbys were taken for dead, so spent limits got fresh allowances.
+found --seed 1 --regions 1 --nodes 3 --lasts 28s --rps 200 --workload customers --keys 200 --flush 100ms \
+    --limits chaos/defects/overload.yaml --schedule chaos/defects/overload.txt
+
 # A denial for presumed usage lost its mark on the way from one worker to another.
 echo "limits: [{name: q, key: customer, quota: 300/month, scope: global, cap: loose}]" >"$folder/limits.yaml"
 echo "13s 12s cut eu us" >"$folder/schedule"

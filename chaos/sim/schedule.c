@@ -146,7 +146,7 @@ static const char *check_incident(const struct hr_striking *striking, struct hr_
     if (is_of_majority(strike) && shape.nodes < 3) {
         return "this fault needs at least three nodes in a region";
     }
-    if (hr_strike_is_wrong_limits(strike) && shape.nodes < 2) {
+    if ((hr_strike_is_wrong_limits(strike) || strike == HR_STRIKE_OVERLOAD) && shape.nodes < 2) {
         return "this fault needs at least two nodes in a region";
     }
     if (strike == HR_STRIKE_WIPE_MAJORITY && striking->until - striking->from <= REPAIR_NS) {
@@ -405,6 +405,37 @@ static enum hr_err draw_starves(struct hr_schedule *schedule, const struct hr_sc
     return err;
 }
 
+#define OVERLOAD_MIN_NS HR_NS_PER_S
+#define OVERLOAD_MAX_NS (3 * HR_NS_PER_S)
+#define OVERLOAD_CALLS_MIN 3000
+#define OVERLOAD_CALLS_MAX 6000
+#define OVERLOAD_CALLS_LIMIT 100000 /* in a file */
+
+/* One overload of a region, in the second half of the time for faults, when limits are spent. In half of the seeds one
+ * node keeps its speed, and so finds the others late sooner. */
+static enum hr_err draw_overload(struct hr_schedule *schedule, const struct hr_schedule_wish *wish)
+{
+    if ((wish->strikes & HR_STRIKE_BIT(HR_STRIKE_OVERLOAD)) == 0 || wish->shape.nodes < 2) {
+        return HR_OK;
+    }
+    struct hr_rng rng = hr_random_fork(wish->seed, 39);
+    struct hr_striking overload = {.strike = HR_STRIKE_OVERLOAD};
+    const hr_ns half_ns = (wish->until - wish->from) / 2;
+    const hr_ns lasts_ns = hr_min(hr_random_between(&rng, OVERLOAD_MIN_NS, OVERLOAD_MAX_NS), half_ns);
+    overload.until = wish->until - hr_random_between(&rng, 0, half_ns - lasts_ns);
+    overload.from = overload.until - lasts_ns;
+    overload.number = hr_random_between(&rng, OVERLOAD_CALLS_MIN, OVERLOAD_CALLS_MAX);
+
+    const uint32_t nodes = wish->shape.nodes, first = nodes * (uint32_t)hr_rng_below(&rng, wish->shape.regions);
+    const uint64_t spared = hr_rng_below(&rng, 2 * (uint64_t)nodes);
+    enum hr_err err = HR_OK;
+    for (uint32_t i = 0; i < nodes && err == HR_OK; i++) {
+        overload.places[0] = (struct hr_sim_place){HR_SIM_PLACE_NODE, first + i};
+        err = i == spared ? HR_OK : hr_schedule_add(schedule, &overload);
+    }
+    return err;
+}
+
 #define ACTIONS_FROM_NS (10 * HR_NS_PER_S) /* by then customers have spent something */
 #define ACTIONS_END_NS (8 * HR_NS_PER_S)   /* before the faults end, so that the audit finds the cluster at rest */
 #define RESTART_NS HR_NS_PER_S             /* about, for each node */
@@ -490,6 +521,9 @@ enum hr_err hr_schedule_draw(struct hr_schedule *schedule, const struct hr_sched
     }
     if (err == HR_OK) {
         err = draw_incidents(schedule, wish);
+    }
+    if (err == HR_OK) {
+        err = draw_overload(schedule, wish);
     }
     if (err == HR_OK) {
         err = draw_starves(schedule, wish);
@@ -623,6 +657,9 @@ static int64_t number_max(enum hr_sim_fault_kind strike)
     }
     if (strike == HR_STRIKE_STEP_WALL) {
         return HR_STEP_MS_MAX;
+    }
+    if (strike == HR_STRIKE_OVERLOAD) {
+        return OVERLOAD_CALLS_LIMIT;
     }
     return strike >= HR_FAULT_KINDS ? 1000 : INT64_C(1000000000);
 }

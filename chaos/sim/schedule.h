@@ -47,6 +47,7 @@
     X(SWIZZLE, "swizzle", 1, "", "the nodes of a region are clogged one by one, and released in another order") \
     HR_INCIDENT_LIST(X)                                                                                         \
     X(STARVE, "starve", 1, "", "the nodes pause in turn, for 20 to 300 ms each and sometimes together")         \
+    X(OVERLOAD, "overload", 1, "calls/s", "each worker is this slow, and gets three times what it can decide")  \
     HR_ACTION_LIST(X)
 
 /* Incidents are faults that are rarer and last longer. A seed draws them apart from the basic faults above. */
@@ -94,14 +95,15 @@ enum hr_sim_fault_kind {
         HR_STRIKE_COUNT,
 };
 
-/* Basic faults come first, then incidents, then `starve`, then operator actions. The masks have a bit for each kind. */
+/* Basic faults come first, then incidents, then `starve` and `overload`, then operator actions. The masks have a bit
+ * for each kind. None has `overload`, whose flood takes long to simulate: it is drawn only on request. */
 #define HR_BASIC_KINDS ((uint32_t)HR_STRIKE_DEAD_FLOW)
 #define HR_FAULT_KINDS ((uint32_t)HR_STRIKE_LOSE_STORE)
 #define HR_STRIKE_BIT(strike) (UINT64_C(1) << (strike))
-#define HR_FAULT_MASK (HR_STRIKE_BIT(HR_FAULT_KINDS) - 1)
+#define HR_FAULT_MASK (HR_STRIKE_BIT(HR_STRIKE_OVERLOAD) - 1)
 #define HR_BASIC_MASK (HR_STRIKE_BIT(HR_BASIC_KINDS) - 1)
 #define HR_INCIDENT_MASK ((HR_STRIKE_BIT(HR_STRIKE_STARVE) - 1) & ~HR_BASIC_MASK)
-#define HR_ACTION_MASK ((HR_STRIKE_BIT(HR_STRIKE_COUNT) - 1) & ~HR_FAULT_MASK)
+#define HR_ACTION_MASK (HR_STRIKE_BIT(HR_STRIKE_COUNT) - HR_STRIKE_BIT(HR_FAULT_KINDS))
 
 static inline bool hr_strike_is_wrong_limits(enum hr_sim_fault_kind strike)
 {

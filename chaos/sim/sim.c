@@ -326,7 +326,8 @@ static void on_sync(struct hr_sim *sim, uint32_t node, uint64_t boot)
         return;
     }
     if (member->is_paused) { /* the disk is done, but nobody looks */
-        hr_sim_put(sim, sim->at + HR_NS_PER_MS, HR_SIM_SYNC, node, boot);
+        const bool is_working = member->speed.busy_until > sim->at;
+        hr_sim_put(sim, is_working ? member->speed.busy_until : sim->at + HR_NS_PER_MS, HR_SIM_SYNC, node, boot);
         return;
     }
     if (!hr_sim_disk_sync(&member->disk, &result)) {
@@ -588,6 +589,9 @@ static enum hr_err init(struct hr_sim *sim, struct hr_problem *problem)
     if (err == HR_OK) {
         err = hr_sim_overrides_init(sim);
     }
+    if (err == HR_OK) {
+        err = hr_sim_overload_init(sim);
+    }
     bool needs_operator = options->has_operator || hr_schedule_has_wrong_limits(sim->schedule);
     if (err == HR_OK && needs_operator) {
         err = hr_sim_operator_init(sim);
@@ -606,6 +610,7 @@ static void deinit(struct hr_sim *sim)
     }
     hr_sim_clients_deinit(sim);
     free(sim->overrides);
+    hr_exhausted_free(sim->exhausted);
     hr_player_deinit(&sim->load.player);
     hr_sim_adjustments_deinit(sim);
     hr_sim_operator_deinit(sim);
@@ -677,6 +682,9 @@ static void carry_out(struct hr_sim *sim, const struct hr_sim_event *event)
         break;
     case HR_SIM_RECOVER:
         hr_sim_operator_recover(sim, (uint32_t)event->what);
+        break;
+    case HR_SIM_FLOOD:
+        hr_sim_flood(sim, event->who);
         break;
     case HR_SIM_RETURN:
         hr_sim_return(sim, event->who);
@@ -777,6 +785,9 @@ static bool step(struct hr_sim *sim)
 static bool run(struct hr_sim *sim, bool stops_early)
 {
     while (sim->err == HR_OK && step(sim)) {
+        if (sim->exhausted != NULL) {
+            hr_sim_spend_time(sim);
+        }
         if (stops_early && hr_checker_first(sim->checker) != HR_CHECK_COUNT) {
             return false;
         }

@@ -237,6 +237,9 @@ void hr_sim_begin_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask)
     }
     book(sim, HR_LOOSE_SENT, query);
     hr_reserved_adjust(sim->reserved, &query);
+    if (sim->exhausted != NULL) {
+        hr_exhausted_adjust(sim->exhausted, &query);
+    }
     if (sim->bounds != NULL && !ask->is_booked) {
         note(sim, HR_LOOSE_SENT, &query);
     }

@@ -104,6 +104,15 @@ static void note_lost(struct hr_sim *sim, const struct hr_sim_query *ask)
     }
 }
 
+/* A check that is refused for overload has cost nothing. */
+static void note_shed(struct hr_sim *sim, const struct hr_sim_query *ask)
+{
+    const struct hr_bounds_query query = hr_sim_query_of(sim, ask);
+    (void)hr_sim_ledger_note(sim, HR_LOOSE_SHED, &query);
+    hr_sim_balance_note(sim, HR_LOOSE_SHED, &query);
+    hr_sim_loose_note(sim, HR_LOOSE_SHED, &query);
+}
+
 static void free_ask(struct hr_sim *sim, uint32_t slot)
 {
     struct hr_sim_query *ask = hr_sim_ask_at(sim, slot);
@@ -436,6 +445,7 @@ static struct hr_ledger_finding book_answer(struct hr_sim *sim, const struct hr_
     if (sim->told.allowed) {
         hr_sim_reserved_admit(sim, &query);
     }
+    hr_sim_judge_exhausted(sim, &query);
     return finding;
 }
 
@@ -613,7 +623,11 @@ static void judge(struct hr_sim *sim, uint32_t slot, struct hr_span answer)
     hr_sim_fold(sim, hr_plain_hash(answer.at, answer.bytes, slot));
     if (!is_result && hr_unpack_error(message.error, &fault)) {
         sim->outcome->counts.refused++;
-        note_lost(sim, ask);
+        if (is_check(ask) && hr_fault_is_overload(&fault)) {
+            note_shed(sim, ask);
+        } else {
+            note_lost(sim, ask);
+        }
         hr_routes_forget(&sim->routes, ask->node, ask->shape);
     } else if (ask->adjusts != HR_ADJUST_NONE) {
         hr_sim_end_adjustment(sim, ask, &message.result);
@@ -762,6 +776,7 @@ static void serve(struct hr_sim *sim, uint32_t slot)
     uint32_t node = ask->node;
     const struct hr_now now = hr_sim_now(sim, member);
     ask->crashes = member->crashes;
+    member->speed.requests++;
     ask->served_at = sim->at;
     ask->is_turned_away = hr_core_wait_reason(member->node.core) != HR_WAIT_NONE;
     note_sent(sim, ask);

@@ -19,6 +19,7 @@
 struct condition {
     bool is_down, is_stopped, is_paused, is_wiped;
     hr_ns slow_ns;
+    uint64_t calls_per_s; /* 0: unlimited */
     int64_t stepped_ns;
     int64_t drift_ppm;
     struct hr_sim_disk_state disk;
@@ -109,6 +110,11 @@ static void add_to_node(struct condition *condition, const struct hr_striking *s
         break;
     case HR_STRIKE_SLOW:
         condition->slow_ns += number * HR_NS_PER_US;
+        break;
+    case HR_STRIKE_OVERLOAD: /* the slowest counts */
+        if (condition->calls_per_s == 0 || (uint64_t)number < condition->calls_per_s) {
+            condition->calls_per_s = (uint64_t)number;
+        }
         break;
     case HR_STRIKE_STEP_WALL:
         condition->stepped_ns =
@@ -211,8 +217,9 @@ static void set_node(struct hr_sim *sim, uint32_t node)
     }
     member->disk.state = condition.disk;
     set_clock(sim, node, &condition);
+    hr_sim_set_speed(sim, node, condition.calls_per_s);
     bool was_paused = member->is_paused;
-    member->is_paused = condition.is_paused;
+    member->is_paused = condition.is_paused || sim->at < member->speed.busy_until;
     if (!was_paused) {
         member->paused_at = sim->at;
     }

@@ -278,7 +278,8 @@ enum hr_ledger_trouble hr_sim_trouble_of(enum hr_sim_fault_kind strike)
     if (strike == HR_STRIKE_STOP || strike == HR_STRIKE_REBOOT) {
         return HR_LEDGER_STOPS;
     }
-    return strike == HR_STRIKE_PAUSE || hr_strike_is_of_links(strike) ? HR_LEDGER_DELAYS : HR_LEDGER_LOSSES;
+    const bool stalls = strike == HR_STRIKE_PAUSE || strike == HR_STRIKE_OVERLOAD;
+    return stalls || hr_strike_is_of_links(strike) ? HR_LEDGER_DELAYS : HR_LEDGER_LOSSES;
 }
 
 static bool holds_messages(enum hr_sim_fault_kind strike)

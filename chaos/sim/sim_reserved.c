@@ -21,7 +21,7 @@ static void watch_exceptions(struct hr_sim *sim, uint32_t region)
     }
 }
 
-static hr_ns clock_error(const struct hr_sim *sim, uint32_t region)
+hr_ns hr_sim_clock_error(const struct hr_sim *sim, uint32_t region)
 {
     return sim->ledger.clocks.wall_error + sim->ledger.lags[region].ns + REGION_TIME_NS + sim->at / DRIFT_PART;
 }
@@ -29,12 +29,12 @@ static hr_ns clock_error(const struct hr_sim *sim, uint32_t region)
 void hr_sim_reserved_admit(struct hr_sim *sim, const struct hr_bounds_query *query)
 {
     watch_exceptions(sim, query->region);
-    hr_reserved_admit(sim->reserved, query, clock_error(sim, query->region));
+    hr_reserved_admit(sim->reserved, query, hr_sim_clock_error(sim, query->region));
 }
 
 void hr_sim_reserved_usage(struct hr_sim *sim, const struct hr_bounds_query *query, const struct hr_sim_touch *touch,
                            uint64_t used)
 {
     watch_exceptions(sim, query->region);
-    hr_reserved_judge_usage(sim->reserved, query, touch, used, clock_error(sim, query->region));
+    hr_reserved_judge_usage(sim->reserved, query, touch, used, hr_sim_clock_error(sim, query->region));
 }

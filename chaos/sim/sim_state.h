@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "chaos/check/balance.h"
 #include "chaos/check/bounds.h"
+#include "chaos/check/exhausted.h"
 #include "chaos/check/ledger.h"
 #include "chaos/check/loose.h"
 #include "chaos/check/policy.h"
@@ -42,9 +43,10 @@ enum hr_sim_kind {
     HR_SIM_OPERATOR,  /* the operator's turn */
     HR_SIM_BALANCE,   /* what: the number of audits of quotas so far */
     HR_SIM_OVERRIDES, /* an override is changed, or peeked at */
-    HR_SIM_RETURN,    /* who: a node that returns before its fault ends */
+    HR_SIM_RETURN,    /* who: a node that returns, or has done its work, before its fault ends */
     HR_SIM_LEDGER,    /* what: the next shape of the audit after the run */
     HR_SIM_RECOVER,   /* what: the index of a fault that has taken a majority */
+    HR_SIM_FLOOD,     /* who: an overloaded node */
 };
 
 /* A request of a client, from when it is made until its answer has been judged. */
@@ -118,6 +120,15 @@ struct hr_sim_file {
 /* The phases of a clean stop, as node/worker/worker_state.h has them. */
 enum hr_sim_stop { HR_SIM_SERVING, HR_SIM_LEAVING, HR_SIM_FAREWELL, HR_SIM_ANSWERING, HR_SIM_SAVING };
 
+/* See sim_overload.c. */
+struct hr_sim_speed {
+    uint64_t calls_per_s; /* of all workers; 0: unlimited */
+    uint64_t requests;    /* that the node has read */
+    uint64_t work_done;
+    hr_ns busy_until;
+    bool is_flooded;
+};
+
 struct hr_sim_member {
     struct hr_sim_node node;
     struct hr_sim_disk disk;
@@ -157,6 +168,7 @@ struct hr_sim_member {
     hr_ns paused_at;
     struct hr_sim_map_entry map_entries[HR_SIM_MAP_ENTRIES]; /* as its disk has them */
     hr_ns slow_ns;
+    struct hr_sim_speed speed;
     int64_t stepped_ns; /* the wall clock, by faults */
     hr_ns turn_at;      /* the earliest turn that is queued; INT64_MAX: none is */
     hr_ns planned_for;  /* the node's deadline that it is for */
@@ -286,6 +298,7 @@ struct hr_sim {
     uint64_t *in_blocks;                          /* see hr_bounds_query */
     struct hr_policy_checker *policy;
     struct hr_reserved_checker *reserved;
+    struct hr_exhausted_checker *exhausted; /* NULL: the run has no overload */
     struct hr_central *central;
     struct hr_checker *checker;
     struct hr_bounds *bounds; /* NULL: each node is alone, and the checker knows exactly */
@@ -394,6 +407,13 @@ void hr_sim_hold_packet(struct hr_sim *sim, const struct hr_sim_packet *packet);
 void hr_sim_drop_packets(struct hr_sim_member *member);
 void hr_sim_resume(struct hr_sim *sim, uint32_t node);
 
+/* sim_overload.c */
+HR_MUST enum hr_err hr_sim_overload_init(struct hr_sim *sim);
+void hr_sim_set_speed(struct hr_sim *sim, uint32_t node, uint64_t calls_per_s); /* of each worker; 0: unlimited */
+void hr_sim_spend_time(struct hr_sim *sim); /* after each event, if the run has an overload */
+void hr_sim_flood(struct hr_sim *sim, uint32_t node);
+void hr_sim_judge_exhausted(struct hr_sim *sim, const struct hr_bounds_query *query); /* the decision is in sim->told */
+
 /* sim_operator.c */
 HR_MUST enum hr_err hr_sim_operator_init(struct hr_sim *sim);
 void hr_sim_operator_deinit(struct hr_sim *sim);
@@ -500,6 +520,7 @@ void hr_sim_end_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask,
                            const struct hr_span *result); /* or NULL */
 
 /* sim_reserved.c: after the ledger has heard of the call */
+hr_ns hr_sim_clock_error(const struct hr_sim *sim, uint32_t region); /* of its time, at most */
 void hr_sim_reserved_admit(struct hr_sim *sim, const struct hr_bounds_query *query);
 void hr_sim_reserved_usage(struct hr_sim *sim, const struct hr_bounds_query *query, const struct hr_sim_touch *touch,
                            uint64_t used);
