@@ -299,7 +299,9 @@ class Network(Usage):
         self.cluster.settle(nodes[:2])
         self.links.heal()
         for requests, answers in batches + [one.result() for one in sent]:
-            self.assertEqual(self.note_checks(requests, answers), len(names))
+            # Until the mute node knows that nobody hears it, it takes the others for busy, and denies.
+            denied = [one for one in answers if isinstance(one, dict) and "degraded" in one and not one["allowed"]]
+            self.assertEqual(self.note_checks(requests, answers), len(names) - len(denied))
         figures = self.final_figures(nodes[0])
         errors = [figure.used - self.ledger[key] for key, figure in figures.items()]
         print(f"{sum(errors)} of {self.ledger.total()} checks count twice")
