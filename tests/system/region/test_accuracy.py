@@ -58,7 +58,8 @@ class Caller:
         try:
             answer = self.clients[node].ask(method, **request)
             told = request["cost"] * (answer["allowed"] if method == "check" else -answer["refunded"])
-            self.test.outcomes.append(f"{method} {'confirmed' if told else 'denied'}")
+            denial = "denied without its owner" if method == "check" and "degraded" in answer else "denied"
+            self.test.outcomes.append(f"{method} {'confirmed' if told else denial}")
         except rpc.Refused as refusal:
             self.test.outcomes.append(f"{method} {str(refusal).partition(':')[0]}")
         except OSError:
@@ -188,7 +189,7 @@ class Accuracy(Usage):
         return [{key: Figure(row[used], row.get(accuracy, "exact")) for key, row in rows.items()}
                 for used, accuracy in (("previous", "previous_accuracy"), ("used", "accuracy"))]
 
-    def run_three_days(self, fault):
+    def run_three_days(self, fault, silences_both_copies=False):
         """Returns the share of exact figures on the day of the fault. Those of the other days must all be exact."""
         for day in 0, 1:
             self.begin_day(day)
@@ -212,7 +213,8 @@ class Accuracy(Usage):
         closed, after = self.bill()
         self.assertEqual(closed, during)
         self.assertEqual(self.judge(2, after), 1)
-        self.assertEqual([one for one in self.outcomes if one.endswith("denied")], [])
+        denials = {one for one in self.outcomes if "denied" in one}
+        self.assertLessEqual(denials, {"check denied without its owner"} if silences_both_copies else set())
         return share
 
     def causes(self):
@@ -258,7 +260,7 @@ class Accuracy(Usage):
             for node in self.nodes[1:]:
                 time.sleep(2)
                 node.start()
-        self.run_three_days(reboot)
+        self.run_three_days(reboot, silences_both_copies=True)
 
 
 if __name__ == "__main__":
