@@ -56,7 +56,7 @@ static void spent_limits_stay_spent(void **state)
 static void spent_limits_stay_spent_with_ids_and_two_workers(void **state)
 {
     (void)state;
-    run("14s 1s overload eu-1 4000\n14s 1s overload eu-2 4000",
+    run("14s 1s overload eu-1 6000\n14s 1s overload eu-2 6000",
         (struct hr_sim_options){.seed = 2, .workers = 2, .has_all_ids = true});
     assert_judged_in_overload();
 }
