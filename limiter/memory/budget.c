@@ -10,8 +10,7 @@
 #define FLOOD_ENDED 64  /* a flood ends when the limit has shrunk to this */
 #define ALWAYS_LEFT 100 /* a flooded limit that cannot be evicted leaves this available to the others */
 #define KNOWN_LEFT 20   /* its new keys leave this, in the pools on which its known keys draw too */
-
-#define FULL_PERCENT 95
+#define FULL_LEFT 20    /* a pool is full with less than this available to such a limit */
 
 /* Known keys may grow a limit this many times further than new keys. */
 #define KNOWN_KEY_FACTOR 4
@@ -152,6 +151,19 @@ static bool is_near_refusal(const struct hr_budget *budget, enum hr_pool pool, s
     return false;
 }
 
+/* The least that a limit which cannot be evicted could still get. */
+static uint64_t least_available(const struct hr_budget *budget, enum hr_pool pool, struct hr_pool_use use)
+{
+    const struct hr_pressure *pressure = &budget->pressure[pool];
+    uint64_t least = (uint64_t)(use.max - use.used) + pressure->spare + pressure->evictable;
+    for (uint32_t i = 1; i < budget->account_count; i++) {
+        if (budget->accounts[i].retention == HR_RETAIN_ALWAYS) {
+            least = hr_min(least, available_to(budget, i, pool, use));
+        }
+    }
+    return least;
+}
+
 enum hr_memory_level hr_budget_level(struct hr_budget *budget, enum hr_pool pool, struct hr_pool_use use)
 {
     const struct hr_pressure *pressure = &budget->pressure[pool];
@@ -163,10 +175,10 @@ enum hr_memory_level hr_budget_level(struct hr_budget *budget, enum hr_pool pool
         return HR_MEMORY_AMPLE;
     }
 
-    const struct hr_pool_use retained = {use.used - hr_min(use.used, pressure->spare + pressure->evictable), use.max};
-    if (retained.used > (uint64_t)use.max * FULL_PERCENT / 100) {
+    if (least_available(budget, pool, use) * FULL_LEFT < use.max) {
         return HR_MEMORY_FULL;
     }
+    const struct hr_pool_use retained = {use.used - hr_min(use.used, pressure->spare + pressure->evictable), use.max};
     if (retained.used > (uint64_t)use.max * HR_HIGH_PERCENT / 100 || is_near_refusal(budget, pool, use, 2)) {
         return HR_MEMORY_SHORT;
     }

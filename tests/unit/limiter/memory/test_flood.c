@@ -10,6 +10,7 @@
 #include "limiter/decide/throttle_key.h"
 #include "limiter/limiter_state.h"
 #include "limiter/memory/accounts.h"
+#include "limiter/memory/room.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
 #include "tests/lib/arrivals.h"
@@ -427,6 +428,29 @@ static void a_scan_takes_no_room_from_copies(void **state)
     close_with_user_unhurt(&fixture);
 }
 
+/* A rate that is not flooded gives a flooded quota no room. Copies must yield before a handover is refused. */
+static void memory_is_full_before_a_counter_from_another_node_is_refused(void **state)
+{
+    (void)state;
+    for (uint32_t addresses = 0; addresses <= ROOM / 2; addresses += ROOM / 10) {
+        struct fixture fixture;
+        open_with(&fixture, HR_POOL_COUNTERS, limit_of(HR_TOKEN_BUCKET), limit_of(HR_QUOTA));
+        assert_int_equal(ask(&fixture, addresses, "ip=", 1).allowed, addresses);
+        const struct hr_version *version = hr_limiter_version(fixture.limiter, USER);
+        enum hr_memory_level level;
+        struct hr_id128 id = {0};
+        do {
+            level = hr_limiter_memory_level(fixture.limiter);
+            id.hi += UINT64_C(0x9e3779b97f4a7c15);
+            struct hr_cell *cell = hr_room_cell(fixture.limiter, id, version);
+            assert_non_null(cell);
+            cell->state.quota = (struct hr_quota){.period = FIXTURE_START_S / HR_S_PER_DAY, .used = 1};
+        } while (level != HR_MEMORY_FULL);
+        assert_in_range(fixture_counters(&fixture), ROOM * 95 / 100, ROOM * 96 / 100);
+        fixture_close(&fixture);
+    }
+}
+
 static void the_sweep_keeps_a_copys_reserved_units_in_a_full_table(void **state)
 {
     (void)state;
@@ -455,6 +479,7 @@ int main(void)
         cmocka_unit_test(keys_of_the_last_period_get_room_that_new_keys_do_not),
         cmocka_unit_test(heavy_keys_get_room_that_made_up_keys_do_not),
         cmocka_unit_test(a_scan_takes_no_room_from_copies),
+        cmocka_unit_test(memory_is_full_before_a_counter_from_another_node_is_refused),
         cmocka_unit_test(the_sweep_keeps_a_copys_reserved_units_in_a_full_table),
         cmocka_unit_test(shadow_counters_give_way_first),
         cmocka_unit_test(a_flooded_rate_evicts_its_least_spent_counters),
