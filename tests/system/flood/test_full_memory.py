@@ -168,6 +168,8 @@ class StrictCaps(Caps):
     def test_a_cap_holds_after_a_crash_with_full_pools(self):
         self.fill_and_crash_the_first(self.small_region(self.CAP, self.OTHER, workers=2).start())
 
+
+class FullOfCaps(Caps):
     def test_a_cap_that_fills_the_pools_loses_no_count_in_a_rolling_restart(self):
         region = self.small_region(self.CAP).start()
         users = ask(region.nodes[0], "user", named("user", 2 * ROOM), cost=5)["allowed"]
