@@ -13,6 +13,7 @@
 #include "limiter/decide/row.h"
 #include "limiter/decide/wait.h"
 #include "limiter/memory/room.h"
+#include "limiter/strict/lone_copies.h"
 
 /* Charges an admitted request to each counter that it fits: all enforced ones, and each shadow one as if it were
  * enforced. */
@@ -28,6 +29,9 @@ static enum hr_err charge_all(struct hr_limiter *limiter, struct hr_resolved *re
     }
     if (!any) {
         return HR_OK;
+    }
+    if (!hr_lone_permits_admission(limiter, resolved)) {
+        return HR_E_FULL;
     }
     enum hr_err err = hr_counter_prepare_charges(limiter, resolved, context);
     if (err != HR_OK || request->only_reserves) {

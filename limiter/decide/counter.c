@@ -6,7 +6,6 @@
 #include "limiter/decide/penalty.h"
 #include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
-#include "limiter/strict/lone_copies.h"
 
 /* --- terms --- */
 
@@ -190,9 +189,6 @@ enum hr_err hr_counter_open_all(struct hr_limiter *limiter, struct hr_resolved *
 enum hr_err hr_counter_prepare_charges(struct hr_limiter *limiter, struct hr_resolved *resolved,
                                        const struct hr_context *context)
 {
-    if (!hr_lone_permits_charges(limiter, resolved)) {
-        return HR_E_FULL;
-    }
     enum hr_err err = resolved->draws_room ? hr_room_make(limiter, resolved, context) : HR_OK;
     return err != HR_OK ? err : hr_model_reserve_all(limiter, resolved, context);
 }

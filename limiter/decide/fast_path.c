@@ -3,11 +3,18 @@
 #include "base/inline.h"
 #include "limiter/decide/model.h"
 #include "limiter/decide/resolve.h"
+#include "limiter/strict/lone_copies.h"
 
 struct verdict {
     unsigned can; /* HR_FAST_..., for all counters */
     bool all_fit;
 };
+
+/* The general path refuses such a counter. While the region is settled, no count is awaited. */
+static inline bool is_uncopied(const struct hr_limiter *limiter, const struct hr_touched *touched)
+{
+    return limiter->estimates.is_unsettled && hr_lone_is_uncopied(limiter, touched->version, touched->id);
+}
 
 static inline struct verdict judge_all(struct hr_limiter *limiter, struct hr_touched *touched, uint32_t count,
                                        uint64_t cost, hr_ns now)
@@ -16,7 +23,7 @@ static inline struct verdict judge_all(struct hr_limiter *limiter, struct hr_tou
     for (uint32_t i = 0; verdict.can != 0 && i < count; i++) {
         const struct hr_version *version = touched[i].version;
         bool qualifies = version->path == HR_PATH_FAST && !touched[i].terms.has_cost && !touched[i].terms.has_amount &&
-                         cost <= version->rule.capacity;
+                         cost <= version->rule.capacity && !is_uncopied(limiter, &touched[i]);
         verdict.can &= qualifies ? hr_model_fast_judge(limiter, &touched[i], cost, now) : 0;
         verdict.all_fit &= verdict.can != 0 && touched[i].fits;
     }

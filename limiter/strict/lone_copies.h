@@ -13,6 +13,7 @@
 #include "limiter/persist/receive.h"
 
 struct hr_resolved;
+struct hr_version;
 
 /* True if some limit in force has lone counters. O(limits). */
 bool hr_lone_is_in_use(const struct hr_limiter *limiter);
@@ -25,7 +26,10 @@ bool hr_lone_is_arrival(const struct hr_limiter *limiter, const struct hr_arriva
 /* Call at the failover of a partition whose lone counters were not all copied. Other workers must be paused. */
 void hr_lone_mark_uncopied(struct hr_limiter *limiter, uint32_t partition);
 
-/* False if a request would charge a lone counter whose count may be missing for that reason. It counts the refusal. */
-bool hr_lone_permits_charges(struct hr_limiter *limiter, const struct hr_resolved *resolved);
+/* True for a lone counter whose count may be missing for that reason. It may have a cell, since charges are booked. */
+bool hr_lone_is_uncopied(const struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 counter);
+
+/* False if a check would charge such a counter. It counts the refusal. */
+bool hr_lone_permits_admission(struct hr_limiter *limiter, const struct hr_resolved *resolved);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "limiter/adjust/adjust.h"
 #include "limiter/limiter_state.h"
 #include "limiter/strict/lone_copies.h"
 #include "tests/lib/limiter_fixture.h"
@@ -13,11 +14,11 @@
 
 static const struct hr_range everything = {0, UINT64_MAX};
 
-static void open_with_cap(struct fixture *fixture, enum hr_algorithm algorithm)
+static void open_with_cap(struct fixture *fixture, struct hr_rule rule)
 {
     const struct fixture_limit limits[] = {
-        {.name = "cap", .key = "user", .rule = any_rule(algorithm, 10), .scope = HR_SCOPE_GLOBAL, .cap = HR_CAP_STRICT},
-        {.name = "regional", .key = "ip", .rule = any_rule(algorithm, 10)},
+        {.name = "cap", .key = "user", .rule = rule, .scope = HR_SCOPE_GLOBAL, .cap = HR_CAP_STRICT},
+        {.name = "regional", .key = "ip", .rule = rule},
     };
     fixture_open_ample(fixture);
     fixture_load(fixture, limits, COUNT(limits));
@@ -51,7 +52,7 @@ static void shedding_keeps_only_the_counters_of_strict_caps(void **state)
     (void)state;
     for (size_t i = 0; i < COUNT(caps); i++) {
         struct fixture fixture;
-        open_with_cap(&fixture, caps[i].algorithm);
+        open_with_cap(&fixture, any_rule(caps[i].algorithm, 10));
         assert_true(hr_lone_is_in_use(fixture.limiter));
         assert_true(fixture_take(&fixture, "ip=a", 4));
         assert_false(hr_lone_is_in_range(fixture.limiter, everything));
@@ -70,6 +71,7 @@ static void fail_over(struct fixture *fixture, bool has_copies)
 {
     struct hr_estimates *estimates = hr_limiter_estimates(fixture->limiter);
     estimates->wall = fixture->now.wall;
+    hr_estimates_set_unsettled(estimates, true, fixture->now.steady);
     for (uint32_t p = 0; p < HR_ESTIMATE_PARTITIONS; p++) {
         if (!has_copies) {
             hr_lone_mark_uncopied(fixture->limiter, p);
@@ -85,7 +87,7 @@ static void a_cap_refuses_while_what_was_not_copied_may_count(void **state)
         struct fixture fixture;
         struct hr_marks marks;
         void *memory = open_marks(&marks);
-        open_with_cap(&fixture, caps[i].algorithm);
+        open_with_cap(&fixture, any_rule(caps[i].algorithm, 10));
         hr_limiter_estimates(fixture.limiter)->marks = &marks;
         fail_over(&fixture, false);
         assert_int_equal(fixture_try(&fixture, "user=a", 1), HR_E_FULL);
@@ -106,7 +108,7 @@ static void a_cap_admits_again_after_the_merge_and_in_a_later_failover(void **st
     struct fixture fixture;
     struct hr_marks marks;
     void *memory = open_marks(&marks);
-    open_with_cap(&fixture, HR_QUOTA);
+    open_with_cap(&fixture, any_rule(HR_QUOTA, 10));
     hr_limiter_estimates(fixture.limiter)->marks = &marks;
     fail_over(&fixture, false);
     assert_int_equal(fixture_try(&fixture, "user=a", 1), HR_E_FULL);
@@ -115,11 +117,62 @@ static void a_cap_admits_again_after_the_merge_and_in_a_later_failover(void **st
     }
     assert_true(fixture_take(&fixture, "user=a", 1));
 
-    fixture_pass(&fixture, SECONDS(600));
-    fail_over(&fixture, true);
-    assert_true(fixture_take(&fixture, "user=a", 1));
+    for (int i = 0; i < 2; i++) { /* the second is mixed */
+        fail_over(&fixture, true);
+        assert_int_equal(fixture_try(&fixture, "user=b", 1), HR_OK);
+    }
+    fail_over(&fixture, false);
+    assert_int_equal(fixture_try(&fixture, "user=c", 1), HR_E_FULL);
     fixture_close(&fixture);
     free(memory);
+}
+
+/* A customer's period may have begun just before the failover. */
+static void a_cap_with_anchor_days_refuses_for_a_whole_period(void **state)
+{
+    (void)state;
+    static const struct {
+        enum hr_calendar_unit unit;
+        int64_t days;
+        bool ends;
+    } rows[] = {{HR_ANCHORED_WEEK, 7, true}, {HR_ANCHORED_MONTH, 31, true}, {HR_LIFETIME, 1000, false}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct fixture fixture;
+        struct hr_marks marks;
+        void *memory = open_marks(&marks);
+        open_with_cap(&fixture, quota(10, rows[i].unit, NULL));
+        hr_limiter_estimates(fixture.limiter)->marks = &marks;
+        fail_over(&fixture, false);
+        fixture_pass(&fixture, DAYS(rows[i].days));
+        assert_int_equal(fixture_try(&fixture, "user=a", 1), HR_E_FULL);
+        fixture_pass(&fixture, DAYS(2));
+        assert_int_equal(fixture_try(&fixture, "user=a", 1), rows[i].ends ? HR_OK : HR_E_FULL);
+        fixture_close(&fixture);
+        free(memory);
+    }
+}
+
+static void a_charge_is_counted_and_does_not_open_the_cap(void **state)
+{
+    (void)state;
+    static const enum hr_algorithm algorithms[] = {HR_TOKEN_BUCKET, HR_QUOTA};
+    for (size_t i = 0; i < COUNT(algorithms); i++) {
+        struct fixture fixture;
+        struct fixture_request charge;
+        struct hr_marks marks;
+        void *memory = open_marks(&marks);
+        open_with_cap(&fixture, any_rule(algorithms[i], 10));
+        hr_limiter_estimates(fixture.limiter)->marks = &marks;
+        fail_over(&fixture, false);
+        fixture_request("user=a", 3, &charge);
+        assert_int_equal(hr_limiter_adjust(fixture.limiter, &charge.request,
+                                           (struct hr_adjustment){.kind = HR_ADJUST_CHARGE}, fixture.now),
+                         HR_OK);
+        assert_int_equal(fixture_remaining(&fixture, "user=a", "cap"), 7);
+        assert_int_equal(fixture_try(&fixture, "user=a", 1), HR_E_FULL);
+        fixture_close(&fixture);
+        free(memory);
+    }
 }
 
 int main(void)
@@ -128,6 +181,8 @@ int main(void)
         cmocka_unit_test(shedding_keeps_only_the_counters_of_strict_caps),
         cmocka_unit_test(a_cap_refuses_while_what_was_not_copied_may_count),
         cmocka_unit_test(a_cap_admits_again_after_the_merge_and_in_a_later_failover),
+        cmocka_unit_test(a_cap_with_anchor_days_refuses_for_a_whole_period),
+        cmocka_unit_test(a_charge_is_counted_and_does_not_open_the_cap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
