@@ -715,6 +715,11 @@ sim --seed 275352591763414 --regions 2 --nodes 2 --lasts 50s --rps 50 --keys 100
 printf '%s\n' "10s 35s wipe-majority eu" "10500 15s disk-fail eu" >"$folder/schedule"
 sim --seed 2 --regions 1 --nodes 3 --rps 20 --keys 10 --lasts 55s --schedule "$folder/schedule"
 
+# A node on a slow disk crashes with its store two partition maps behind, so the store counts as lost.
+kinds=stop,disk-slow,starve,slow,disk-full,swizzle,overtake,crash,narrow,dead-flow,dead-flow-rpc,cut,clog,wipe-majority
+"$chaos" sim --workload mixed --seed 7500312 --regions 1 --nodes 3 --workers 1 --rps 300 --lasts 120s \
+    --limits docs/examples/llm-gateway/limits.yaml --faults "$kinds" --layout spread
+
 # A dead link, and one region's clocks a day ahead.
 for name in link step; do
     sim --seed 1 --regions 3 --nodes 2 --lasts 50s --keys 100 --limits chaos/defects/across.yaml \

@@ -167,14 +167,23 @@ static uint32_t last_boot_of(const struct hr_sim_member *member)
     return hr_estimates_last_boot(estimates, estimates->member);
 }
 
-/* A store that has not recorded the run before a crash looks like an older copy of itself, and counts as lost. */
+/* True if the node's partitions began a move later than in the map after its stored one. It cannot tell then whether
+ * they have been elsewhere meanwhile (hr_holdings_has_missed). */
+static bool has_missed_move(const struct hr_sim *sim, uint32_t node)
+{
+    const struct hr_partition_map *stored = hr_ownership_map(hr_core_ownership(sim->members[node].node.core));
+    return stored->cluster_id != 0 && sim->ledger.maps[node].last_epoch > (uint32_t)stored->version + 1;
+}
+
+/* A store that has not recorded the run or a move before a crash looks like an older copy of itself, and counts as
+ * lost. */
 void hr_sim_ledger_begin_boot(struct hr_sim *sim, uint32_t node)
 {
     const struct hr_sim_member *member = &sim->members[node];
     if (sim->ledger.book != NULL && sim->bounds != NULL && member->has_crashed) {
         const uint32_t stored = last_boot_of(member);
         sim->ledger.conditions[member->region].has_loss_cause |=
-            stored != 0 && stored < sim->ledger.maps[node].last_boot;
+            (stored != 0 && stored < sim->ledger.maps[node].last_boot) || has_missed_move(sim, node);
     }
 }
 
@@ -193,8 +202,13 @@ void hr_sim_ledger_end_boot(struct hr_sim *sim, uint32_t node)
     /* A store that refuses writes may lack whole partitions, and then counts as lost. */
     sim->ledger.conditions[sim->members[node].region].has_loss_cause |=
         !hr_sim_disk_is_writable(&sim->members[node].disk.state);
+    uint32_t *last_epoch = &sim->ledger.maps[node].last_epoch;
+    *last_epoch = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS && self != HR_NODE_NONE; p++) {
         const struct hr_assignment *assignment = &map->assignments[p];
+        if (hr_assignment_first_holder(assignment) == self) {
+            *last_epoch = hr_max(*last_epoch, assignment->epoch);
+        }
         if (assignment->source == self && hr_assignment_is_moving(assignment) && assignment->mode == HR_SOURCE_HOLDS &&
             !hr_ownership_succession(ownership, p)->is_pinned) {
             transit->count += transit->epochs[p] == 0;

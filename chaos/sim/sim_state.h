@@ -254,6 +254,7 @@ struct hr_sim_ledger {
     struct hr_sim_map {
         uint64_t cluster_id; /* the last one that the node had */
         uint32_t last_boot;  /* of its last run that the region may know of, as of that run's end */
+        uint32_t last_epoch; /* the newest of the partitions that it held at that time */
         bool is_wiped;
     } * maps;           /* of each node */
     bool *was_asked;    /* of each shape */
