@@ -96,6 +96,9 @@ uint32_t hr_core_admit(struct hr_core *core, const struct hr_call *calls, uint32
 enum hr_served hr_core_serve(struct hr_core *core, const struct hr_call *call, struct hr_now now,
                              struct hr_packer *out);
 
+/* How long requests now wait before they are read. If that is too long, checks are refused. */
+void hr_core_set_read_wait(struct hr_core *core, hr_ns wait_ns);
+
 /* Cheap tests of whether next_answer, next_packet and an unforced next_batch may return anything. The core is quiet if
  * all three and has_map_entry are false, as they are after most events. */
 bool hr_core_has_answer(const struct hr_core *core);

@@ -452,8 +452,12 @@ static void note_error(struct hr_connections *all, struct hr_span answer)
 {
     struct hr_message message;
     struct hr_fault fault;
+    const struct hr_span overload = HR_SPAN(HR_OVERLOADED_TEXT "\xc0");
     bool ends_in_nil = answer.bytes > 0 && answer.at[answer.bytes - 1] == '\xc0'; /* all errors do, few results */
-    if (ends_in_nil && hr_message_decode(answer, &message) == HR_OK && hr_unpack_error(message.error, &fault)) {
+    if (ends_in_nil && answer.bytes > overload.bytes &&
+        memcmp(answer.at + answer.bytes - overload.bytes, overload.at, overload.bytes) == 0) {
+        all->stats.errors[HR_CODE_RESOURCE_EXHAUSTED]++; /* most answers in a flood, so they are not decoded */
+    } else if (ends_in_nil && hr_message_decode(answer, &message) == HR_OK && hr_unpack_error(message.error, &fault)) {
         all->stats.errors[fault.code]++;
     }
 }

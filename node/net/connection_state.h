@@ -7,6 +7,7 @@
  *   connection_in_uv.c      bytes that arrive, and MessagePack-RPC, whose checks are batched across connections
  *   connection_codec_uv.c   the other protocols
  *   connection_tls_uv.c     reading from all but cleartext RPC connections
+ *   connection_pacing_uv.c  how much is read from clients in each loop iteration
  *   connection_uv.c         accepting connections, and the work of each loop iteration
  */
 #ifndef HR_NODE_NET_CONNECTION_STATE_H
@@ -78,6 +79,14 @@ struct hr_refusal_log {
     uint64_t count; /* since the last line */
 };
 
+/* A connection's unread bytes. Those that were there at one moment are timed until the last of them is read. */
+struct hr_read_backlog {
+    size_t timed_bytes; /* that are left; 0: none are timed */
+    hr_ns timed_since;  /* by hr_read_pacing.running_ns */
+    hr_ns last_wait_ns; /* of the bytes that were timed before; 0: the socket has been empty since */
+    bool was_read_full; /* the last read filled its buffer */
+};
+
 struct hr_connection {
     struct hr_link link;      /* in `due`, `later`, `handshakes`, `ending` or no list. First: see of_link */
     struct hr_link partial;   /* in `partial` while a message is incomplete or the peer does not read */
@@ -104,8 +113,10 @@ struct hr_connection {
     bool is_shut;             /* we will send no more, and all was sent */
     hr_ns ends_at;            /* ENDING: when it is closed at the latest */
     hr_ns read_at;            /* when bytes were last read */
-    struct hr_owed owed;      /* its answers in the outbox */
-    char *kept;               /* what has arrived and no event has consumed yet */
+    uint64_t next_round;      /* in which it may read again; see hr_read_pacing */
+    struct hr_read_backlog backlog;
+    struct hr_owed owed; /* its answers in the outbox */
+    char *kept;          /* what has arrived and no event has consumed yet */
     size_t kept_bytes, kept_room;
     size_t unsent_bytes;               /* held for writes that libuv has not finished */
     size_t stalled_bytes;              /* choked: what libuv had left to write when the deadline was set */
@@ -115,6 +126,17 @@ struct hr_connection {
     struct hr_token_digest digest;
     uv_tcp_t tcp;
     uv_shutdown_t shutdown;
+};
+
+/* The reads from clients. All but the first two fields are of this turn. */
+struct hr_read_pacing {
+    uint64_t round;
+    hr_ns running_ns; /* the clock for waits, which leaves out pauses */
+    hr_ns turn_at, first_read_at;
+    hr_ns wait_ns; /* the longest that the bytes read have waited */
+    bool has_read;
+    bool is_out_of_time; /* a connection has found the turn's time used up */
+    bool is_skipping;    /* the last connection got no buffer for that, or because it has had its read */
 };
 
 struct hr_connections {
@@ -132,10 +154,11 @@ struct hr_connections {
     bool is_stopped;  /* nothing is read any more */
     struct hr_link due, later, ending, partial; /* later: due in the next turn */
     struct hr_link unproven, operators;         /* evictable, oldest first */
-    struct hr_link handshakes;                  /* paused until a turn has time for them, oldest first */
-    hr_ns handshakes_ns;                        /* what handshakes have taken in this turn */
-    uint32_t handshakes_left;                   /* those out of the queue that this turn had no time for */
-    _Atomic uint32_t drainable_count;           /* connections whose codec has `drain`, but the operator's */
+    struct hr_read_pacing pacing;
+    struct hr_link handshakes;        /* paused until a turn has time for them, oldest first */
+    hr_ns handshakes_ns;              /* what handshakes have taken in this turn */
+    uint32_t handshakes_left;         /* those out of the queue that this turn had no time for */
+    _Atomic uint32_t drainable_count; /* connections whose codec has `drain`, but the operator's */
     struct hr_refusal_log refusals[HR_DOOR_COUNT][HR_TOKEN_REFUSALS];
     struct hr_refusal_log refused_requests[HR_DOOR_COUNT];
     struct hr_submitted submitted, running;
@@ -306,5 +329,11 @@ void hr_connections_resume_handshakes(struct hr_connections *all);
 
 void hr_connection_on_other_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer);
 void hr_connection_on_other_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer);
+
+/* --- connection_pacing_uv.c --- */
+
+/* These stand for both pairs of callbacks above. */
+void hr_connection_on_paced_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer);
+void hr_connection_on_paced_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer);
 
 #endif

@@ -461,6 +461,10 @@ struct hr_connections *hr_connections_new(const struct hr_connections_config *co
     connections->on_read = hr_connection_on_read;
     connections->on_other_alloc = hr_connection_on_other_alloc;
     connections->on_other_read = hr_connection_on_other_read;
+    if (config->peer != NULL) {
+        connections->on_alloc = connections->on_other_alloc = hr_connection_on_paced_alloc;
+        connections->on_read = connections->on_other_read = hr_connection_on_paced_read;
+    }
     connections->config.doors = config->doors != NULL ? config->doors : &rpc_alone;
     connections->slot_count = slot_count < HR_CONNECTIONS_MAX ? slot_count : HR_CONNECTIONS_MAX;
     if (config->partial_bytes_max == 0) {

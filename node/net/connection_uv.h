@@ -191,6 +191,10 @@ void hr_connections_turn(struct hr_connections *connections, struct hr_now now);
 /* The steady time at which the loop must run again, even without an event. */
 hr_ns hr_connections_deadline(const struct hr_connections *connections);
 
+/* Call once in each turn: gives clients their time to be read again. Returns the longest that a request of the last
+ * turn has waited to be read. Only a node with peers limits that time. */
+hr_ns hr_connections_renew_pacing(struct hr_connections *connections, hr_ns now);
+
 /* The first step of a clean stop: codecs tell their clients to go elsewhere. The count is of those that are still
  * there; any thread may ask for it. */
 void hr_connections_drain_doors(struct hr_connections *connections);

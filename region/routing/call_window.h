@@ -37,6 +37,11 @@ static inline bool hr_call_window_has_room(const struct hr_call_window *window)
     return window->used < window->steps / HR_CALL_WINDOW_STEPS;
 }
 
+static inline bool hr_call_window_has_shrunk(const struct hr_call_window *window)
+{
+    return window->steps < window->steps_max / 4 * 3;
+}
+
 static inline void hr_call_window_grow(struct hr_call_window *window)
 {
     window->steps = hr_min(window->steps + 1, window->steps_max);

@@ -1,16 +1,19 @@
 #include "region/routing/fair_queue.h"
 
 #include "base/assert.h"
+#include "base/minmax.h"
 
-/* A counter is heavy while this many entries have its hash. Unrelated checks of a full queue give about ten. */
-#define HEAVY_COUNT 64U
+/* All counts of arrivals are halved after so many. A key or flow is then heavy with 2 to 3 % of the arrivals, while
+ * unrelated checks give each hash a count of under 32. */
+#define DECAY_ARRIVALS 4096U
+#define HEAVY_ARRIVALS 128U
 
 void hr_fair_queue_init(struct hr_fair_queue *queue, uint32_t entries_max, struct hr_bump *bump)
 {
     *queue = (struct hr_fair_queue){0};
     queue->entries = hr_bump_take(bump, entries_max, sizeof(*queue->entries), 64);
     queue->flows = hr_bump_take(bump, HR_FAIR_FLOWS, sizeof(*queue->flows), 64);
-    queue->key_counts = hr_bump_take(bump, HR_FAIR_FLOWS, sizeof(*queue->key_counts), 64);
+    queue->key_arrivals = hr_bump_take(bump, HR_FAIR_FLOWS, sizeof(*queue->key_arrivals), 64);
     queue->turns = hr_bump_take(bump, HR_FAIR_FLOWS, sizeof(*queue->turns), 64);
 }
 
@@ -27,12 +30,41 @@ static uint16_t flow_of(const struct hr_fair_queue *queue, const struct hr_fair_
     bool has_heavy = false;
     for (uint32_t i = 0; i < keys->count; i++) {
         all += keys->at[i];
-        if (queue->key_counts[keys->at[i]] >= HEAVY_COUNT) {
+        if (queue->key_arrivals[keys->at[i]] >= HEAVY_ARRIVALS) {
             heavy += keys->at[i];
             has_heavy = true;
         }
     }
     return (uint16_t)((has_heavy ? heavy : all) % HR_FAIR_FLOWS);
+}
+
+static void decay(struct hr_fair_queue *queue)
+{
+    for (uint32_t i = 0; i < HR_FAIR_FLOWS; i++) {
+        queue->key_arrivals[i] /= 2;
+        queue->flows[i].arrivals /= 2;
+    }
+    queue->flow_arrivals_max /= 2;
+    queue->arrivals_since_decay = 0;
+}
+
+void hr_fair_queue_count_arrival(struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
+{
+    if (++queue->arrivals_since_decay == DECAY_ARRIVALS) {
+        decay(queue);
+    }
+    for (uint32_t i = 0; i < keys->count; i++) {
+        queue->key_arrivals[keys->at[i]]++;
+    }
+    struct hr_fair_flow *flow = &queue->flows[flow_of(queue, keys)];
+    flow->arrivals++;
+    queue->flow_arrivals_max = hr_max(queue->flow_arrivals_max, flow->arrivals);
+}
+
+bool hr_fair_queue_is_heaviest(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
+{
+    const uint32_t arrivals = queue->flows[flow_of(queue, keys)].arrivals;
+    return arrivals >= HEAVY_ARRIVALS && arrivals >= queue->flow_arrivals_max / 2;
 }
 
 uint32_t hr_fair_queue_flow_length(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
@@ -60,12 +92,7 @@ static uint16_t take_turn(struct hr_fair_queue *queue)
 void hr_fair_queue_push(struct hr_fair_queue *queue, uint32_t index, const struct hr_fair_keys *keys, hr_ns now)
 {
     struct hr_fair_entry *entry = &queue->entries[index];
-    *entry =
-        (struct hr_fair_entry){.queued_at = now, .older = queue->newest, .flow = flow_of(queue, keys), .keys = *keys};
-    for (uint32_t i = 0; i < keys->count; i++) {
-        queue->key_counts[keys->at[i]]++;
-    }
-
+    *entry = (struct hr_fair_entry){.queued_at = now, .older = queue->newest, .flow = flow_of(queue, keys)};
     if (queue->count++ == 0) {
         queue->oldest = index;
     } else {
@@ -93,9 +120,6 @@ static uint32_t remove_head(struct hr_fair_queue *queue, struct hr_fair_flow *fl
     const struct hr_fair_entry *entry = &queue->entries[index];
     flow->head = entry->next_in_flow;
     flow->length--;
-    for (uint32_t i = 0; i < entry->keys.count; i++) {
-        queue->key_counts[entry->keys.at[i]]--;
-    }
 
     queue->count--;
     if (index == queue->oldest) {

@@ -1,8 +1,9 @@
 /* Fair queue: the checks that wait for their turn, served so that a flood delays only itself.
  *
  * This is stochastic fair queuing. Checks are hashed to flows by their counters, and the flows are served in turn. A
- * counter is heavy while many waiting checks touch it. A check with a heavy counter is hashed by those alone, so that
- * one API key is one flow from however many addresses it comes, and one address whatever keys it makes up.
+ * counter is heavy while a few per cent of the recent arrivals touch it. A check with a heavy counter is hashed by
+ * those alone, so that one API key is one flow from however many addresses it comes, and one address whatever keys it
+ * makes up.
  *
  * Entries are numbered by the caller, from 0 to entries_max - 1.
  *
@@ -31,12 +32,12 @@ struct hr_fair_entry {
     uint32_t older, newer; /* in the whole queue */
     uint32_t next_in_flow;
     uint16_t flow;
-    struct hr_fair_keys keys;
 };
 
 struct hr_fair_flow {
     uint32_t head, tail, length;
-    bool has_turn; /* it is in `turns`, and may have become empty there */
+    uint32_t arrivals; /* recent ones, whether they were queued or not */
+    bool has_turn;     /* it is in `turns`, and may have become empty there */
 };
 
 struct hr_fair_queue {
@@ -44,8 +45,10 @@ struct hr_fair_queue {
     uint32_t oldest, newest; /* valid if count > 0 */
     struct hr_fair_entry *entries;
     struct hr_fair_flow *flows;
-    uint32_t *key_counts; /* the entries that have each key */
-    uint16_t *turns;      /* a ring of flows, the next to be served first */
+    uint32_t *key_arrivals; /* the recent arrivals with each key */
+    uint32_t flow_arrivals_max;
+    uint32_t arrivals_since_decay;
+    uint16_t *turns; /* a ring of flows, the next to be served first */
     uint32_t first_turn, turn_count;
 };
 
@@ -54,6 +57,12 @@ void hr_fair_queue_init(struct hr_fair_queue *queue, uint32_t entries_max, struc
 
 /* Does nothing if `keys` is full. */
 void hr_fair_keys_add(struct hr_fair_keys *keys, struct hr_id128 counter);
+
+/* Call for each check that arrives while others wait. */
+void hr_fair_queue_count_arrival(struct hr_fair_queue *queue, const struct hr_fair_keys *keys);
+
+/* True if the flow of these keys is heavy, and has at least half as many arrivals as any other. */
+bool hr_fair_queue_is_heaviest(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys);
 
 /* How many entries a check with these keys would wait behind in its own flow. */
 uint32_t hr_fair_queue_flow_length(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys);

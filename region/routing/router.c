@@ -26,7 +26,7 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
                               .wake_at = INT64_MAX,
                               .window = hr_call_window_of(window_size_max(config)),
                               .window_wake_at = INT64_MAX,
-                              .overloaded_until = INT64_MIN};
+                              .refused_at = INT64_MIN};
     struct hr_router *router = hr_bump_take(bump, 1, sizeof(*router), 64);
     parts.config.deadline_ns = config->deadline_ns > 0 ? config->deadline_ns : HR_CALL_DEADLINE_NS;
     uint32_t gathers_max = config->gathers_max > 0 ? config->gathers_max : HR_ROUTER_GATHERS_MAX;
@@ -127,13 +127,11 @@ static struct hr_job *new_job(struct hr_router *router, const struct hr_asker *a
     return job;
 }
 
-/* A flow may grow only while it is shorter than the room that is left. So the heaviest are refused first, and however
- * many they are, they leave room for the others. */
 static bool queue_check(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
                         const struct hr_decoded_check *known, struct hr_now now)
 {
     const struct hr_fair_keys keys = hr_router_fair_keys(router, asker->method, params, known, now);
-    if (hr_fair_queue_flow_length(&router->queue, &keys) >= hr_router_room_for_checks(router, params.bytes)) {
+    if (hr_router_sheds_keys(router, &keys, now.steady) || !hr_router_may_queue(router, &keys, params.bytes)) {
         return false;
     }
     struct hr_job *job = new_job(router, asker, params);
@@ -292,20 +290,28 @@ static bool is_check_out_of_time(const struct hr_job *job, hr_ns now)
     return job->method == HR_METHOD_CHECK && job->hops == 0 && now >= job->defer_until;
 }
 
+static void refuse_blocked(struct hr_router *router, struct hr_job *job, struct hr_now now)
+{
+    if (job->tried.count > 0 && hr_job_find_charges(router, job, now)) {
+        hr_router_mark_lost_request(router);
+    }
+    hr_job_refuse(router, job, now.steady);
+}
+
 /* Takes the jobs that have waited too long for a coordinator out of the list. */
-static void tick_blocked(struct hr_router *router, struct hr_job_list *list, hr_ns now)
+static void tick_blocked(struct hr_router *router, struct hr_job_list *list, struct hr_now now)
 {
     struct hr_job_list before = *list;
     *list = (struct hr_job_list){HR_ROUTER_NONE, HR_ROUTER_NONE};
     while (before.head != HR_ROUTER_NONE) {
         struct hr_job *job = hr_job_pop(router, &before);
         hr_assert(job->state == HR_JOB_BLOCKED);
-        if (now < job->resume_at) {
+        if (now.steady < job->resume_at) {
             hr_job_push(router, list, job);
-        } else if (job->may_be_refused || is_check_out_of_time(job, now)) {
-            hr_job_refuse(router, job, now);
+        } else if (job->may_be_refused || is_check_out_of_time(job, now.steady)) {
+            refuse_blocked(router, job, now);
         } else {
-            hr_job_defer_or_return(router, job, "too many multi-node requests are in flight", now);
+            hr_job_defer_or_return(router, job, "too many multi-node requests are in flight", now.steady);
         }
     }
 }
@@ -326,8 +332,8 @@ void hr_router_tick(struct hr_router *router, struct hr_now now)
         return;
     }
     router->wake_at = INT64_MAX;
-    tick_blocked(router, &router->blocked_others, now.steady);
-    tick_blocked(router, &router->blocked_checks, now.steady);
+    tick_blocked(router, &router->blocked_others, now);
+    tick_blocked(router, &router->blocked_checks, now);
     for (uint32_t i = router->slots.count; i-- > 0;) {
         struct hr_job *job = &router->jobs[router->slots.order[i]];
         tick_job(router, job, now.steady);

@@ -36,12 +36,27 @@ struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct
     return found;
 }
 
+/* This costs one lookup, where hr_router_find_hot costs two for each counter. */
+static bool lacks_some_block(struct hr_router *router, const struct hr_prepared *counters, hr_ns now)
+{
+    for (uint32_t i = 0; i < counters->count; i++) {
+        if (hr_place_of(&router->config.places, counters->ids[i], now).kind != HR_PLACE_HERE &&
+            hr_holder_find(&router->config.hot->holder, counters->ids[i], now) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct hr_decoded_check *known, hr_ns now)
 {
     if (router->config.hot == NULL || router->config.hot->holder.open_count == 0) {
         return NULL;
     }
     hr_holder_note_request(&router->config.hot->holder, router->slots.count > 0, now);
+    if (lacks_some_block(router, &known->counters, now)) {
+        return NULL;
+    }
     const struct hr_anchor anchor = hr_router_anchor(router, known, now);
     if (anchor.earlier != anchor.at) {
         return NULL;

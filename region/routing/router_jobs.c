@@ -250,7 +250,7 @@ void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes,
         hr_executed_note(hr_journal_executed(hr_holds_journal(router->config.holds)),
                          (struct hr_id128){job->origin, job->origin_id}, HR_EXECUTED, now);
     }
-    if (!is_fault) {
+    if (!is_fault && job->is_coordinated) { /* one that was decided here says nothing about other nodes */
         hr_job_note_result(router, job, now);
     }
     hr_job_answer(router, job, bytes, is_fault ? HR_VERDICT_FAULT : HR_VERDICT_RESULT);

@@ -1,5 +1,3 @@
-#include "limiter/fallback/fallback.h"
-#include "limiter/memory/estimates.h"
 #include "region/routing/router_state.h"
 #include "rpc/api/compact.h"
 
@@ -113,13 +111,7 @@ static void answer_before_second_call(struct hr_router *router, struct hr_job *j
     if (!may_charge || hr_is_admission(hr_buffer_bytes(&router->buffers, job->answer))) {
         return;
     }
-    struct hr_limiter *limiter = router->config.limiter;
-    for (uint32_t i = 0; i < router->touches.count; i++) {
-        const struct hr_touch *touch = &router->touches.at[i];
-        if (hr_limiter_is_billed(limiter, touch->name)) {
-            hr_estimates_mark_counter(hr_limiter_estimates(limiter), touch->counter, HR_CAUSE_LOST_REQUEST);
-        }
-    }
+    hr_router_mark_lost_request(router);
 }
 
 static void receive_answer(struct hr_router *router, uint64_t from, const struct hr_wire_answer *wire,

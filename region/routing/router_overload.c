@@ -9,17 +9,20 @@
 /* Checks leave this fraction of the jobs and buffers to other nodes' calls, and to charges, refunds and releases. */
 #define RESERVED_PARTS 4
 
+/* The heaviest keys are refused on arrival once requests wait for this fraction of the longest wait. */
+#define SHED_PARTS 4
+
 /* --- refusing --- */
 
 void hr_router_count_overload(struct hr_router *router, hr_ns now)
 {
     router->counts.overloaded++;
-    router->overloaded_until = now + HR_OVERLOADED_NS;
+    router->refused_at = now;
 }
 
 bool hr_router_is_overloaded(const struct hr_router *router, hr_ns now)
 {
-    return now < router->overloaded_until;
+    return now < router->refused_at + HR_OVERLOADED_NS;
 }
 
 /* The later parts of a check_many then begin at once. Otherwise each group of them would wait for its own refusal. */
@@ -83,6 +86,33 @@ void hr_job_begin_timing(struct hr_router *router, struct hr_job *job, hr_ns now
 
 /* --- the queue --- */
 
+void hr_fair_keys_add_of_limit(struct hr_fair_keys *keys, const struct hr_limit *limit, struct hr_id128 counter)
+{
+    if (limit->key_count > 0) {
+        hr_fair_keys_add(keys, counter);
+    }
+}
+
+struct hr_fair_keys hr_router_fair_keys_of(const struct hr_router *router, const struct hr_prepared *counters)
+{
+    const struct hr_limiter *limiter = router->config.limiter;
+    struct hr_fair_keys keys = {0};
+    if (counters->generation != hr_limiter_generation(limiter)) {
+        return keys;
+    }
+    for (uint32_t i = 0; i < counters->count; i++) {
+        hr_fair_keys_add_of_limit(&keys, hr_limiter_limit(limiter, counters->limits[i]), counters->ids[i]);
+    }
+    return keys;
+}
+
+/* A flow may grow only while it is shorter than the room that is left. So the heaviest are refused first, and however
+ * many they are, they leave room for the others. */
+bool hr_router_may_queue(const struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes)
+{
+    return hr_fair_queue_flow_length(&router->queue, keys) < hr_router_room_for_checks(router, params_bytes);
+}
+
 void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys, hr_ns now)
 {
     hr_assert(job->hops == 0 && !job->is_in_window && job->deadline == 0);
@@ -103,6 +133,42 @@ void hr_router_begin_queued(struct hr_router *router)
         hr_job_enter_window(router, job);
         hr_job_make_ready(router, job);
     }
+}
+
+/* --- shedding on arrival --- */
+
+void hr_router_set_read_wait(struct hr_router *router, hr_ns wait_ns)
+{
+    router->read_wait_ns = wait_ns;
+}
+
+static bool do_requests_wait(const struct hr_router *router, hr_ns now)
+{
+    const hr_ns queue_wait_ns = router->queue.count > 0 ? now - hr_fair_queue_oldest_at(&router->queue) : 0;
+    return hr_max(router->read_wait_ns, queue_wait_ns) >= queued_ns_max(router) / SHED_PARTS;
+}
+
+bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
+{
+    hr_fair_queue_count_arrival(&router->queue, keys);
+    return do_requests_wait(router, now) && hr_fair_queue_is_heaviest(&router->queue, keys);
+}
+
+/* The window does not bound what hot blocks decide, and that alone can take all of a worker's time. So the heaviest
+ * keys are refused as soon as requests wait, and all keys while they wait too long to be read. */
+bool hr_router_sheds(struct hr_router *router, const struct hr_prepared *counters, hr_ns now)
+{
+    if (!do_requests_wait(router, now)) {
+        return false;
+    }
+    if (router->read_wait_ns < queued_ns_max(router)) {
+        const struct hr_fair_keys keys = hr_router_fair_keys_of(router, counters);
+        if (!hr_router_sheds_keys(router, &keys, now)) {
+            return false;
+        }
+    }
+    hr_router_count_overload(router, now);
+    return true;
 }
 
 /* --- the wait for a coordinator --- */
@@ -155,6 +221,12 @@ static void free_overdue_places(struct hr_router *router, hr_ns now)
     }
 }
 
+/* A window that has shrunk has slow owners rather than dead ones. More checks would only make them slower. */
+static hr_ns frees_places_at(const struct hr_router *router)
+{
+    return hr_call_window_has_shrunk(&router->window) ? INT64_MAX : router->window_wake_at;
+}
+
 void hr_router_tick_queue(struct hr_router *router, hr_ns now)
 {
     while (router->queue.count > 0 && now >= oldest_expires_at(router)) {
@@ -162,12 +234,12 @@ void hr_router_tick_queue(struct hr_router *router, hr_ns now)
         hr_assert(job->state == HR_JOB_QUEUED);
         hr_job_refuse(router, job, now);
     }
-    if (router->queue.count > 0 && now >= router->window_wake_at) {
+    if (router->queue.count > 0 && now >= frees_places_at(router)) {
         free_overdue_places(router, now);
     }
 }
 
 hr_ns hr_router_queue_deadline(const struct hr_router *router)
 {
-    return router->queue.count == 0 ? INT64_MAX : hr_min(oldest_expires_at(router), router->window_wake_at);
+    return router->queue.count == 0 ? INT64_MAX : hr_min(oldest_expires_at(router), frees_places_at(router));
 }

@@ -113,7 +113,8 @@ struct hr_router {
     struct hr_call_window window;
     struct hr_fair_queue queue; /* of `jobs` */
     hr_ns window_wake_at;       /* no place in the window is overdue before this */
-    hr_ns overloaded_until;
+    hr_ns read_wait_ns;
+    hr_ns refused_at; /* the last time for overload */
     struct hr_earlier_order order;
     hr_ns reordered_until; /* until then, an id may be remembered under the earlier order */
     hr_ns started_by;      /* until an id's ttl after it, the id may be in a store of 0.1.0 */
@@ -191,6 +192,16 @@ bool hr_router_may_begin_check(const struct hr_router *router);
 void hr_job_enter_window(struct hr_router *router, struct hr_job *job);
 void hr_job_begin_timing(struct hr_router *router, struct hr_job *job, hr_ns now);
 
+/* Leaves out a counter that all requests share, since it does not tell a flood from the others. */
+void hr_fair_keys_add_of_limit(struct hr_fair_keys *keys, const struct hr_limit *limit, struct hr_id128 counter);
+
+/* None if the limits have changed since the counters were prepared. */
+struct hr_fair_keys hr_router_fair_keys_of(const struct hr_router *router, const struct hr_prepared *counters);
+
+/* Counts the arrival of a check that cannot begin at once. True: it is of the heaviest keys, and must be refused. */
+bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now);
+
+bool hr_router_may_queue(const struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes);
 void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys, hr_ns now);
 
 /* begin_queued makes queued checks ready, while the window has room. */
@@ -247,6 +258,9 @@ void hr_job_defer_for_move(struct hr_router *router, struct hr_job *job, hr_ns n
 
 /* Finds the counters that the job charges if it is admitted, into router->touches. False: it is no check, or a peek. */
 bool hr_job_find_charges(struct hr_router *router, const struct hr_job *job, struct hr_now now);
+
+/* Marks the usage of the billed counters in router->touches, which a silent owner may have charged. */
+void hr_router_mark_lost_request(struct hr_router *router);
 
 /* The keys by which a check or throttle is queued. `known` may be NULL. */
 struct hr_fair_keys hr_router_fair_keys(struct hr_router *router, enum hr_method method, struct hr_span params,

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
+
 static const struct hr_span names[] = {
 #define X(name, text) {#name, sizeof(#name) - 1},
     HR_CODE_LIST(X)
@@ -45,9 +47,9 @@ void hr_fault_begin(struct hr_fault *fault, enum hr_code code)
 
 void hr_fault_add(struct hr_fault *fault, const char *words)
 {
-    for (; *words != '\0'; words++) {
-        add_byte(fault, *words);
-    }
+    const size_t bytes = strnlen(words, HR_FAULT_BYTES_MAX - fault->bytes);
+    memcpy(fault->text + fault->bytes, words, bytes);
+    fault->bytes += (uint32_t)bytes;
 }
 
 void hr_fault_add_number(struct hr_fault *fault, uint64_t number)
@@ -65,10 +67,13 @@ void hr_fault_add_number(struct hr_fault *fault, uint64_t number)
 
 void hr_fault_add_text(struct hr_fault *fault, struct hr_span text)
 {
-    for (size_t i = 0; i < text.bytes && fault->bytes < HR_FAULT_BYTES_MAX; i++) {
-        char byte = text.at[i];
-        add_byte(fault, byte >= ' ' && byte <= '~' ? byte : '?');
+    const size_t bytes = hr_min(text.bytes, (size_t)(HR_FAULT_BYTES_MAX - fault->bytes));
+    char *to = fault->text + fault->bytes;
+    for (size_t i = 0; i < bytes; i++) {
+        const char byte = text.at[i];
+        to[i] = byte >= ' ' && byte <= '~' ? byte : '?';
     }
+    fault->bytes += (uint32_t)bytes;
 }
 
 void hr_fault_quote(struct hr_fault *fault, struct hr_span text)

@@ -37,8 +37,7 @@ enum hr_code {
 #define HR_DETAIL_OLDER_NODE " [OLDER_NODE]"
 #define HR_DETAIL_OVERLOADED " [OVERLOADED]"
 
-#define HR_OVERLOADED_TEXT \
-    "the node is overloaded: requests arrive faster than they can be decided" HR_DETAIL_OVERLOADED
+#define HR_OVERLOADED_TEXT "the node is overloaded" HR_DETAIL_OVERLOADED
 
 #define HR_CODE_COUNT (HR_CODE_INTERNAL + 1)
 #define HR_CODE_BYTES_MAX 20 /* of a name */

@@ -283,6 +283,11 @@ void sim_set_level(struct sim *sim, uint32_t level)
     }
 }
 
+void sim_set_read_wait(struct sim *sim, uint32_t node, hr_ns wait_ns)
+{
+    hr_router_set_read_wait(sim->nodes[node].router, wait_ns);
+}
+
 void sim_set_min_deadline(struct sim *sim, uint32_t node, hr_ns min_deadline_ns)
 {
     hr_router_set_min_deadline(sim->nodes[node].router, min_deadline_ns);
@@ -522,7 +527,8 @@ static uint32_t ask(struct sim *sim, uint32_t node, enum hr_method method, struc
     /* Also what could be decided at once goes this way, for all ways must come to the same. */
     (void)hr_router_is_here(sim->nodes[node].router, method, params, false, sim->now);
     const struct hr_decoded_check *known = prepare(&sim->nodes[node], method, params);
-    if (!hr_router_take(sim->nodes[node].router, &asker, params, known, sim->now)) {
+    if ((known != NULL && hr_router_sheds(sim->nodes[node].router, &known->counters, sim->now.steady)) ||
+        !hr_router_take(sim->nodes[node].router, &asker, params, known, sim->now)) {
         assert_true(sim->allows_refusals);
         request->is_answered = request->is_fault = request->is_overload = true;
         request->answered_at = sim->now.steady;

@@ -58,6 +58,9 @@ void sim_set_workers(struct sim *sim, uint32_t count);
 /* The protocol level of all members. It is HR_PROTOCOL_LEVEL_MIN at first. */
 void sim_set_level(struct sim *sim, uint32_t level);
 
+/* As hr_router_set_read_wait. It concerns every other check, which is read beforehand. */
+void sim_set_read_wait(struct sim *sim, uint32_t node, hr_ns wait_ns);
+
 /* As hr_router_set_min_deadline. */
 void sim_set_min_deadline(struct sim *sim, uint32_t node, hr_ns min_deadline_ns);
 

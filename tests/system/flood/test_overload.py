@@ -28,19 +28,37 @@ def problems(node):
     return [problem["kind"] for problem in node.ask("status")["problems"]]
 
 
-def remote_keys(node, count, peek=None):
-    """Keys whose counters another node owns. `peek` asks the node about a key."""
+def refusals(node):
+    return metric(node, "headroom_overload_refusals_total")
+
+
+def remote_keys(node, owner, count, peek=None):
+    """Keys whose counters `owner` has. `peek` asks the node about a key."""
     keys = (f"key-{number}" for number in range(1000))
     found = []
     while len(found) < count:
-        key, before = next(keys), node.ask("status")["cluster"]["calls_sent"]
+        key, before = next(keys), owner.ask("status")["cluster"]["calls_received"]
         if peek is None:
             case.remaining(node, {"api_key": key})
         else:
             peek(key)
-        if node.ask("status")["cluster"]["calls_sent"] > before:
+        if owner.ask("status")["cluster"]["calls_received"] > before:
             found.append(key)
     return found
+
+
+@contextlib.contextmanager
+def overloaded(node, owner, clients, requests, refused):
+    """Each client sends the requests while their owner pauses, until the node has refused more than `refused`."""
+    enough = refusals(node) + refused
+    owner.pause()
+    try:
+        for client in clients:
+            client.socket.sendall(requests)
+        cluster.until("the node refuses requests", lambda: refusals(node) > enough)
+        yield
+    finally:
+        owner.resume()
 
 
 def checks(key, count):
@@ -49,7 +67,7 @@ def checks(key, count):
 
 class Overload(case.Case):
     def start_with_door(self, door, more=""):
-        """A node of a started region, and the port of its door."""
+        """Two nodes of a started region, and the port of the first one's door."""
         region = self.region(case.limits_file(f"name: monthly, key: [api_key], quota: {QUOTA}/month"),
                              deadline="10s", workers=1)
         node = region.nodes[0]
@@ -57,11 +75,11 @@ class Overload(case.Case):
         port, file = node.rpc_port + 2000, pathlib.Path(node.file)
         file.write_text(file.read_text().replace("listen: {", f'listen: {{{door}: "{node.host}:{port}", ') + more)
         region.start()
-        return node, port
+        return node, region.nodes[1], port
 
     def test_a_flood_of_one_key_is_refused_by_name_and_others_are_served(self):
-        node, api_port = self.start_with_door("api")
-        flooder, honest = remote_keys(node, 2)
+        node, owner, api_port = self.start_with_door("api")
+        flooder, honest = remote_keys(node, owner, 2)
         *floods, customer = [self.enterContext(contextlib.closing(node.client())) for _ in range(CONNECTIONS + 1)]
         gateway = self.enterContext(contextlib.closing(http.client.HTTPConnection(node.host, api_port)))
         gateway.request("GET", "/v1/auth/", headers={"X-Api-Key": honest})
@@ -69,14 +87,11 @@ class Overload(case.Case):
         for client in *floods, customer:
             client.ask("status")
         self.assertNotIn("overloaded", problems(node))
-        flood = checks(flooder, EACH)
 
-        node.pause()  # so that it reads all of this before any owner answers
-        for client in floods:
-            client.socket.sendall(flood)
-        customer.socket.sendall(checks(honest, 20))
-        gateway.request("GET", "/v1/auth/", headers={"X-Api-Key": flooder})
-        node.resume()
+        with overloaded(node, owner, floods, checks(flooder, EACH), 1000):
+            customer.socket.sendall(checks(honest, 20))
+            gateway.request("GET", "/v1/auth/", headers={"X-Api-Key": flooder})
+            denial = gateway.getresponse()
 
         answers = [client.next() for client in floods for _ in range(EACH)]
         errors = [error for _, error, _ in answers if error is not None]
@@ -85,60 +100,54 @@ class Overload(case.Case):
         for error in set(errors):
             self.assertRegex(error, r"^RESOURCE_EXHAUSTED: the node is overloaded.* \[OVERLOADED\]$")
         self.assertEqual(case.admitted([customer.next()[2] for _ in range(20)]), 20)
-        denial = gateway.getresponse()
         body = json.load(denial)
         self.assertEqual((denial.status, denial.headers["Retry-After"], body["reason"], body["detail"]),
                          (429, "1", "overloaded", "the rate limiter is overloaded"))
         self.assertIn("overloaded", problems(node))
         self.assertEqual(metric(node, 'headroom_problems{kind="overloaded"}'), 1)
-        self.assertEqual(metric(node, "headroom_overload_refusals_total"), len(errors) + 1)
+        self.assertEqual(refusals(node), len(errors) + 1)
         cluster.until("refusals spend nothing",
                       lambda: case.remaining(node, {"api_key": flooder}) == QUOTA - admitted)
         cluster.until("the problem ends", lambda: "overloaded" not in problems(node))
 
     def test_envoy_does_not_repeat_a_refused_check_without_its_id(self):
-        node, port = self.start_with_door("grpc", "envoy: {native_domains: [edge]}\n")
-        flooder, = remote_keys(node, 1)
+        node, owner, port = self.start_with_door("grpc", "envoy: {native_domains: [edge]}\n")
+        flooder, = remote_keys(node, owner, 1)
         floods = [self.enterContext(contextlib.closing(node.client())) for _ in range(CONNECTIONS)]
         envoy = self.enterContext(grpc_wire.Connection(node.host, port))
         request = envoy_nodes.request("edge", f"api_key={flooder}")
         self.assertEqual(envoy.should_rate_limit(request)["overallCode"], "OK")
         for client in floods:
             client.ask("status")
-        flood = checks(flooder, EACH)
 
-        node.pause()
-        for client in floods:
-            client.socket.sendall(flood)
-        stream = envoy.begin(grpc_wire.SHOULD_RATE_LIMIT, grpc_wire.encode_request(request), **{"headroom-id": "1"})
-        node.resume()
+        with overloaded(node, owner, floods, checks(flooder, EACH), 1000):
+            stream = envoy.begin(grpc_wire.SHOULD_RATE_LIMIT, grpc_wire.encode_request(request),
+                                 **{"headroom-id": "1"})
+            self.assertIn(b"overloaded", envoy.wait(stream).body)
 
         refused = sum(client.next()[1] is not None for client in floods for _ in range(EACH))
-        self.assertIn(b"overloaded", envoy.wait(stream).body)
-        self.assertEqual(metric(node, "headroom_overload_refusals_total"), refused + 1)
+        self.assertEqual(refusals(node), refused + 1)
 
     def test_the_redis_port_denies_instead_of_failing(self):
-        node, node.redis_port = self.start_with_door("redis")
+        node, owner, node.redis_port = self.start_with_door("redis")
         clients = [self.enterContext(contextlib.closing(redis_node.Client(node))) for _ in range(64)]
         bucket = (QUOTA - 1, 1, 86400)
-        throttled, = remote_keys(node, 1, lambda key: clients[0].ask("CL.THROTTLE", key, *bucket, 0))
-        checked, = remote_keys(node, 1)
+        throttled, = remote_keys(node, owner, 1, lambda key: clients[0].ask("CL.THROTTLE", key, *bucket, 0))
+        checked, = remote_keys(node, owner, 1)
         for command, limit in (("CL.THROTTLE", throttled, *bucket), QUOTA), (("HR.CHECK", 1, "api_key", checked), -1):
             for client in clients:
                 client.ask("PING")
-            before = metric(node, "headroom_overload_refusals_total")
+            before = refusals(node)
 
-            node.pause()
-            for client in clients:
-                client.socket.sendall(redis_node.encode(*command) * 60)
-            node.resume()
+            with overloaded(node, owner, clients, redis_node.encode(*command) * 60, 500):
+                self.assertIn("overloaded", problems(node))
 
             replies = [client.read() for client in clients for _ in range(60)]
             denials = [reply for reply in replies if reply[0] != 0]
             self.assertGreater(len(denials), 500)
             for denial in denials:
                 self.assertEqual(denial, [1, limit, 0, 1, 1])
-            self.assertEqual(metric(node, "headroom_overload_refusals_total") - before, len(denials))
+            self.assertEqual(refusals(node) - before, len(denials))
 
 
 if __name__ == "__main__":

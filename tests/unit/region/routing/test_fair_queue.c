@@ -38,6 +38,7 @@ static struct hr_fair_keys keys_of(uint64_t first, uint64_t second)
 static void push(uint32_t index, uint64_t first, uint64_t second)
 {
     const struct hr_fair_keys keys = keys_of(first, second);
+    hr_fair_queue_count_arrival(&queue, &keys);
     hr_fair_queue_push(&queue, index, &keys, index);
 }
 
@@ -62,15 +63,41 @@ static void one_key_from_many_addresses_is_one_flow(void **state)
         push(i, 7, 10 + i);
     }
     const struct hr_fair_keys next = keys_of(7, 1020), honest = keys_of(8, 9);
-    assert_int_equal(hr_fair_queue_flow_length(&queue, &next), 1000 - 64);
+    assert_int_equal(hr_fair_queue_flow_length(&queue, &next), 1000 - 127);
     assert_in_range(hr_fair_queue_flow_length(&queue, &honest), 0, 1);
 
-    for (uint32_t i = 0; i < 100; i++) { /* the flood's first checks have flows of their own */
+    for (uint32_t i = 0; i < 200; i++) { /* the flood's first checks have flows of their own */
         (void)hr_fair_queue_pop(&queue);
     }
     push(1000, 8, 9);
     (void)hr_fair_queue_pop(&queue);
     assert_int_equal(hr_fair_queue_pop(&queue), 1000);
+}
+
+static void arrive(const struct hr_fair_keys *keys, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        hr_fair_queue_count_arrival(&queue, keys);
+    }
+}
+
+/* All three share a route's counter. */
+static void a_large_customer_is_the_heaviest_only_after_a_flood(void **state)
+{
+    (void)state;
+    const struct hr_fair_keys flooder = keys_of(100, 1), large = keys_of(100, 2), small = keys_of(100, 3);
+    for (uint32_t i = 0; i < 100; i++) {
+        arrive(&flooder, 80);
+        arrive(&large, 19);
+        arrive(&small, 1);
+    }
+    assert_true(hr_fair_queue_is_heaviest(&queue, &flooder));
+    assert_false(hr_fair_queue_is_heaviest(&queue, &large));
+    assert_false(hr_fair_queue_is_heaviest(&queue, &small));
+
+    arrive(&large, 10000);
+    assert_false(hr_fair_queue_is_heaviest(&queue, &flooder));
+    assert_true(hr_fair_queue_is_heaviest(&queue, &large));
 }
 
 /* Pushes, pops and expiries in any order lose no entry, and the oldest is always known. */
@@ -84,6 +111,7 @@ static void every_entry_leaves_once(void **state)
         const uint64_t push_percent = now >= 30000 ? 0 : now % 10000 < 5000 ? 70 : 30;
         if (queued_at[index] == 0 && hr_rng_chance(&rng, push_percent, 100)) {
             const struct hr_fair_keys keys = keys_of(hr_rng_below(&rng, 4), hr_rng_below(&rng, 5000));
+            hr_fair_queue_count_arrival(&queue, &keys);
             hr_fair_queue_push(&queue, index, &keys, now);
             queued_at[index] = now;
         } else if (queue.count > 0 && hr_rng_chance(&rng, 1, 4)) {
@@ -102,7 +130,7 @@ static void every_entry_leaves_once(void **state)
     }
     for (uint32_t i = 0; i < ENTRIES; i++) {
         assert_int_equal(queued_at[i], 0);
-        assert_int_equal(queue.key_counts[i % HR_FAIR_FLOWS], 0);
+        assert_int_equal(queue.flows[i % HR_FAIR_FLOWS].length, 0);
     }
 }
 
@@ -111,6 +139,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(flows_take_turns_and_keep_their_order, open_queue),
         cmocka_unit_test_setup(one_key_from_many_addresses_is_one_flow, open_queue),
+        cmocka_unit_test_setup(a_large_customer_is_the_heaviest_only_after_a_flood, open_queue),
         cmocka_unit_test_setup(every_entry_leaves_once, open_queue),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

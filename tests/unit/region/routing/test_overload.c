@@ -298,6 +298,54 @@ static void a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end(
     sim_close(sim);
 }
 
+/* Asks 100 times for the flooder and for other keys, in a mix of ten to one. The window has room for all. */
+static void count_refusals(struct sim *sim, uint32_t *ret_of_flooder, uint32_t *ret_of_others)
+{
+    *ret_of_flooder = *ret_of_others = 0;
+    for (uint32_t i = 0; i < 100; i++) {
+        for (uint32_t k = 0; k < 10; k++) {
+            *ret_of_flooder += sim_request(sim, sim_check(sim, 0, FLOODER, 1, false))->is_overload;
+        }
+        *ret_of_others += sim_request(sim, check_as(sim, i))->is_overload;
+        sim_run(sim, MS(1));
+    }
+}
+
+static void a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    uint32_t of_flooder, of_others;
+    sim_set_read_wait(sim, 0, MS(24));
+    count_refusals(sim, &of_flooder, &of_others);
+    assert_true(of_flooder == 0 && of_others == 0);
+    sim_set_read_wait(sim, 0, MS(25));
+    count_refusals(sim, &of_flooder, &of_others);
+    assert_true(of_flooder > 300 && of_others == 0);
+    sim_set_read_wait(sim, 0, MS(100));
+    count_refusals(sim, &of_flooder, &of_others);
+    assert_true(of_flooder > 300 && of_others > 30);
+    sim_set_read_wait(sim, 0, 0);
+    count_refusals(sim, &of_flooder, &of_others);
+    assert_true(of_flooder == 0 && of_others == 0);
+    sim_close(sim);
+}
+
+static void a_window_that_has_shrunk_keeps_its_places_until_the_answers(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region((struct sim_net){.delay_min = MS(9), .delay_max = MS(9)});
+    for (uint32_t ms = 0; ms < 150; ms++) {
+        flood_a_moment(sim);
+    }
+    const uint64_t sent = hr_router_counts(sim_router(sim, 0)).sent;
+    for (uint32_t ms = 0; ms < 180; ms++) { /* ten round trips */
+        flood_a_moment(sim);
+    }
+    assert_in_range(hr_router_counts(sim_router(sim, 0)).sent - sent, 9 * 64, 11 * 64);
+    sim_close(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -311,6 +359,8 @@ int main(void)
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood_that_takes_all_coordinators),
         cmocka_unit_test(a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not),
         cmocka_unit_test(a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end),
+        cmocka_unit_test(a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all),
+        cmocka_unit_test(a_window_that_has_shrunk_keeps_its_places_until_the_answers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
