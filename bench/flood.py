@@ -30,6 +30,7 @@ FLOOD, TENFOLD, CALM = 3, 10, 0.2  # times the capacity
 CURVE = (0.1, 0.25, 0.5, 1, 2, 3, 5, 10)
 SPENT_PART = 0.01  # of each load is for the spent keys of each plan
 DELAY_MS = 2
+WARM_S = 1
 CRASH_AT_S, CRASH_S = 1, 6
 PIPELINED_AIM = 0.95
 SMOKE_CAPACITY = 300  # so that a smoke run is no load
@@ -142,6 +143,8 @@ class Trial:
         self.options, self.name, self.generator, self.degraded = options, name, generator, degraded
 
     def offer(self, what: str, rate: float, groups: Sequence[Group] = (Group(),)) -> Result:
+        if not self.options.smoke and not self.options.cold:  # hot blocks are returned in each rest
+            self.generator.run(WARM_S)
         before = self.degraded()
         result = self.generator.run(self.options.seconds, round(rate), groups)
         time.sleep(self.options.seconds / 4)
@@ -276,13 +279,14 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--seconds", type=float, default=3, help="of each load")
     parser.add_argument("--honest", type=float, default=0.5, help="the honest load beside one key, in capacities")
     parser.add_argument("--nginx-core", type=float, default=0.25, help="the part of their core for nodes behind nginx")
+    parser.add_argument("--cold", action="store_true", help="begin each load on an idle region")
     parser.add_argument("--nodes", type=pathlib.Path, help="take headroomd from this folder, such as a release's")
     parser.add_argument("--beside", type=pathlib.Path, help="compare pipelined throughput with this folder's headroomd")
     parser.add_argument("--chart", type=pathlib.Path, help="where the curve goes (default: flood.svg in BUILD)")
     parser.add_argument("--publish", action="store_true", help="write the table and the chart into the manual")
     parser.add_argument("--smoke", action="store_true", help="only see that it runs: no real load, and no verdict")
     options = parser.parse_args()
-    if options.publish and (options.only or options.smoke or options.chart or options.nodes):
+    if options.publish and (options.only or options.smoke or options.chart or options.nodes or options.cold):
         parser.error("--publish needs a whole run of BUILD")
     if not (0 < options.nginx_core <= 1 and 0 < options.honest <= 1 and options.rounds > 0):
         parser.error("--nginx-core and --honest must be above 0 and at most 1, and --rounds at least 1")
