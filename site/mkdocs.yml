@@ -12,6 +12,7 @@ nav:
       - concepts.md
       - guides/which-limit.md
       - comparison.md
+      - release-notes.md
   - Guides:
       - guides/write-limits.md
       - guides/global-limits.md

@@ -31,8 +31,8 @@ def paths(value, parent=""):
     return set()
 
 
-def manual_table(heading):
-    with open(os.path.join(cli.SOURCE, "docs/reference/cli-and-status.md")) as file:
+def manual_table(heading, page="docs/reference/cli-and-status.md"):
+    with open(os.path.join(cli.SOURCE, page)) as file:
         section = file.read().split(f"\n## {heading}\n")[1].split("\n## ")[0]
     rows = [line.split("|")[1:-1] for line in section.splitlines() if line.startswith("| ")][2:]
     return [[re.findall(r"`([^`]+)`", cell) for cell in row] for row in rows]
@@ -89,8 +89,8 @@ class Cluster(Case):
         self.prints("limits", "put", "put.yaml", "--profile", "eu-2/client")
         self.until_told("eu-1", "put_refused", "It cannot apply the limit zoned that was put: .*", "limits revert")
         seen |= paths(idle) | paths(self.status("eu-1"))
-        documented = [f"{parent[0]}.{key}" if parent else key for parent, keys, _ in manual_table("Keys of status")
-                      for key in keys]
+        rows = manual_table("Keys of status") + manual_table("Keys of status", "docs/internals/observability.md")
+        documented = [f"{parent[0]}.{key}" if parent else key for parent, keys, _ in rows for key in keys]
         self.assertEqual(len(documented), len(set(documented)))
         self.assertEqual(set(documented) | {path.rpartition(".")[0] for path in documented} - {""}, seen)
 
