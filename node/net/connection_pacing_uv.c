@@ -87,14 +87,19 @@ static bool may_read(struct hr_connection *connection)
     return true;
 }
 
-hr_ns hr_connections_renew_pacing(struct hr_connections *connections, hr_ns now)
+void hr_connections_renew_pacing(struct hr_connections *connections, hr_ns now)
 {
     const struct hr_read_pacing before = connections->pacing;
     const hr_ns turn_ns = hr_min(hr_max(now - before.turn_at, (hr_ns)0), (hr_ns)TURN_NS_MAX);
     connections->pacing = (struct hr_read_pacing){.round = before.is_out_of_time ? before.round : before.round + 1,
                                                   .running_ns = before.running_ns + turn_ns,
+                                                  .last_turn_wait_ns = before.wait_ns,
                                                   .turn_at = now};
-    return before.wait_ns;
+}
+
+hr_ns hr_connections_read_wait(const struct hr_connections *connections)
+{
+    return connections->pacing.last_turn_wait_ns;
 }
 
 /* --- libuv's callbacks --- */

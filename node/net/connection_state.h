@@ -128,10 +128,11 @@ struct hr_connection {
     uv_shutdown_t shutdown;
 };
 
-/* The reads from clients. All but the first two fields are of this turn. */
+/* The reads from clients. All but the first three fields are of this turn. */
 struct hr_read_pacing {
     uint64_t round;
     hr_ns running_ns; /* the clock for waits, which leaves out pauses */
+    hr_ns last_turn_wait_ns;
     hr_ns turn_at, first_read_at;
     hr_ns wait_ns; /* the longest that the bytes read have waited */
     bool has_read;
@@ -331,6 +332,8 @@ void hr_connection_on_other_alloc(uv_handle_t *handle, size_t suggested, uv_buf_
 void hr_connection_on_other_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer);
 
 /* --- connection_pacing_uv.c --- */
+
+void hr_connections_renew_pacing(struct hr_connections *connections, hr_ns now);
 
 /* These stand for both pairs of callbacks above. */
 void hr_connection_on_paced_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer);

@@ -338,6 +338,7 @@ void hr_connections_turn(struct hr_connections *connections, struct hr_now now)
     if (connections->handshakes_ns > 0 || !hr_link_is_alone(&connections->handshakes)) {
         hr_connections_resume_handshakes(connections);
     }
+    hr_connections_renew_pacing(connections, now.steady);
 }
 
 static void for_each(struct hr_connections *all, hr_ns now, void (*act)(struct hr_connection *connection, hr_ns now))

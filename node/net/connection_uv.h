@@ -184,16 +184,15 @@ void hr_connection_tune_peer(uv_tcp_t *tcp);
  * waits, until it returns false. True: it did something, so answers may be ready. */
 bool hr_connections_resume(struct hr_connections *connections, struct hr_now now);
 
-/* Call it in each iteration before the loop waits. Sends the outbox, and closes connections whose deadline has
- * passed. */
+/* Call it in each iteration before the loop waits. Sends the outbox, closes connections whose deadline has passed, and
+ * gives clients their time to be read again. */
 void hr_connections_turn(struct hr_connections *connections, struct hr_now now);
 
 /* The steady time at which the loop must run again, even without an event. */
 hr_ns hr_connections_deadline(const struct hr_connections *connections);
 
-/* Call once in each turn: gives clients their time to be read again. Returns the longest that a request of the last
- * turn has waited to be read. Only a node with peers limits that time. */
-hr_ns hr_connections_renew_pacing(struct hr_connections *connections, hr_ns now);
+/* The longest that a request of the last turn has waited to be read. Only a node with peers makes requests wait. */
+hr_ns hr_connections_read_wait(const struct hr_connections *connections);
 
 /* The first step of a clean stop: codecs tell their clients to go elsewhere. The count is of those that are still
  * there; any thread may ask for it. */

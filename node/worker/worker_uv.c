@@ -102,7 +102,7 @@ static void take_turn(struct hr_worker *worker)
     }
     now = hr_worker_answer_waiting(worker, now);
     hr_connections_turn(worker->connections, now);
-    hr_core_set_read_wait(worker->config.core, hr_connections_renew_pacing(worker->connections, now.steady));
+    hr_core_set_read_wait(worker->config.core, hr_connections_read_wait(worker->connections));
     do {
         hr_worker_commit_next(worker, now);
     } while (hr_worker_next_phase(worker, now));
