@@ -83,7 +83,8 @@ class Connections(case.Case):
         self.join_after_aborts(region)
 
     def replace_a_dead_flow(self, has_tls):
-        """The third region answers indirect probes, so nobody is suspected, and `us` is heard all along."""
+        """The third region answers indirect probes, so nobody is suspected, and `us` is heard all along. It also
+        relays the packets meanwhile, so only usage that arrives without it shows that the new flow works."""
         limits = case.limits_file("name: q, key: [user], algorithm: quota, quota: 100/year, scope: global, cap: loose")
         world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, limits, size=1))
         ap, eu, us = nodes = [region.nodes[0] for region in world.regions.values()]
@@ -100,9 +101,9 @@ class Connections(case.Case):
         fixtures.edit(us, "storage:", f'advertise: {{gossip: "{address}"}}\nstorage:')
         world.start()
 
-        def spend_and_await(left):
+        def spend_and_await(left, receivers=(ap, us)):
             self.assertTrue(eu.ask("check", attributes={"user": "ann"}, cost=10)["allowed"])
-            for node in (ap, us):
+            for node in receivers:
                 cluster.until(f"{node.region} has the usage", lambda node=node: left == node.ask(
                     "check", attributes={"user": "ann"}, peek=True)["limits"][0]["remaining"], 30)
 
@@ -111,9 +112,11 @@ class Connections(case.Case):
         flows.dead = {end for ends in before for end in ends}
         died = time.monotonic()
         spend_and_await(80)
+        cluster.until("the flow is replaced", lambda: len(flows.opened_by(eu)) > len(before), 30)
         if case.OPTIONS.strict:
             self.assertLess(time.monotonic() - died, 10)
-        self.assertGreater(len(flows.opened_by(eu)), len(before))
+        ap.kill()
+        spend_and_await(70, receivers=[us])
 
     def test_a_flow_that_dies_without_a_reset_is_replaced(self):
         self.replace_a_dead_flow(has_tls=False)
