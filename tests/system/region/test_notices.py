@@ -173,10 +173,21 @@ class Notices(case.Case):
             script = [sys.executable, "-B", EXAMPLE / "notify.py", f"http://127.0.0.1:{receiver.server_port}", database]
             return audit, self.spawn(script, stdin=audit.stdout, env=os.environ | {"no_proxy": "*"})
 
-        def spend(name, cost, percents):
-            for i in range(12):
-                self.assertNotIn("degraded", nodes[2].ask("check", attributes={"org": f"{name}{i}"}, cost=cost))
-                wanted.extend((f"{name}{i}", percent) for percent in percents)
+        def named(prefix):
+            return [f"{prefix}{i}" for i in range(12)]
+
+        def spend(orgs, cost, percents):
+            for org in orgs:
+                self.assertNotIn("degraded", nodes[2].ask("check", attributes={"org": org}, cost=cost))
+                wanted.extend((org, percent) for percent in percents)
+
+        early = named("early")
+
+        def add_early_customer():
+            """True once the node that will fail has logged a notice. Which customers it owns depends on the secret."""
+            early.append(f"early{len(early)}")
+            spend(early[-1:], 800, [80])
+            return entries([nodes[1]])
 
         def expect_all():
             cluster.until("the receiver has all notices", lambda: len(receiver.notices) >= len(wanted))
@@ -185,7 +196,8 @@ class Notices(case.Case):
         def recorded():
             return sqlite3.connect(database).execute("SELECT count(*) FROM sent").fetchone()[0]
 
-        spend("early", 800, [80])
+        spend(early, 800, [80])
+        cluster.until("the node that will fail owns a customer", add_early_customer)
         stream = pathlib.Path(self.folder, "stream")
         with stream.open("wb") as out:
             self.spawn(follow, stdout=out)
@@ -194,8 +206,8 @@ class Notices(case.Case):
 
         nodes[1].kill()
         region.settle()
-        spend("early", 1, [])  # the new owners log these again
-        spend("failover", 1000, [80, 100])
+        spend(early, 1, [])  # the new owners log these again
+        spend(named("failover"), 1000, [80, 100])
         expect_all()
         nodes[1].start()
         region.settle()
@@ -204,12 +216,12 @@ class Notices(case.Case):
         for process in example:
             process.kill()
             process.wait()
-        spend("unheard", 800, [80])
+        spend(named("unheard"), 800, [80])
         nodes[0].stop()  # the node that the command asks, with entries that it may not have read
         nodes[0].start()
         region.settle()
         start_example()
-        spend("late", 800, [80])
+        spend(named("late"), 800, [80])
         expect_all()
 
         logged = entries(nodes)
