@@ -148,9 +148,14 @@ bool hr_room_claim(struct hr_limiter *limiter, struct hr_id128 counter, const st
            vacate(limiter, eviction, units, limiter->now);
 }
 
+bool hr_room_permits_new_key(struct hr_limiter *limiter, const struct hr_version *version)
+{
+    return is_permitted(limiter, version, HR_POOL_COUNTERS, HR_CLAIM_NEW_KEY);
+}
+
 bool hr_room_permits_new_log(struct hr_limiter *limiter, const struct hr_version *version)
 {
-    return is_permitted(limiter, version, HR_POOL_COUNTERS, HR_CLAIM_NEW_KEY) &&
+    return hr_room_permits_new_key(limiter, version) &&
            is_permitted(limiter, version, HR_POOL_LOG_BLOCKS, HR_CLAIM_NEW_KEY);
 }
 

@@ -27,7 +27,8 @@ bool hr_room_permits_looks(struct hr_limiter *limiter, const struct hr_resolved 
 HR_MUST bool hr_room_claim(struct hr_limiter *limiter, struct hr_id128 counter, const struct hr_version *version,
                            enum hr_pool pool, uint32_t units);
 
-/* True if a request would get a new counter with a log block. hr_room_claim is more permissive. */
+/* True if a request would get a new counter; and one with a log block. hr_room_claim is more permissive. */
+bool hr_room_permits_new_key(struct hr_limiter *limiter, const struct hr_version *version);
 bool hr_room_permits_new_log(struct hr_limiter *limiter, const struct hr_version *version);
 
 /* The error for a failed claim: HR_E_FULL, or HR_E_NOT_FOUND for a shadow limit, whose loss changes no answer. */

@@ -392,6 +392,32 @@ static void keys_of_the_last_period_get_room_that_new_keys_do_not(void **state)
     }
 }
 
+static void standby_copies_leave_the_room_of_last_periods_keys(void **state)
+{
+    (void)state;
+    static const enum hr_source sources[] = {HR_FROM_COPY, HR_FROM_FULL_COPY};
+    const struct fixture_limit limit = {
+        .name = "ip", .key = "ip", .rule = quota(1000, HR_MONTH, NULL), .keep_previous = true};
+    for (size_t i = 0; i < COUNT(sources); i++) {
+        struct fixture owner, standby;
+        fixture_open(&owner, (struct hr_limiter_sizes){.counters_max = ROOM, .limits_max = 1, .saves = true});
+        fixture_load(&owner, &limit, 1);
+        fixture_pass(&owner, DAYS(30));
+        assert_int_equal(ask(&owner, 100, "ip=elsewhere", 1).allowed, 100);
+        assert_int_equal(flood_last_month(&standby, HR_ENFORCE, 60, 1), 840);
+
+        struct hr_counter_snapshot snapshot;
+        uint32_t refused = 0;
+        while (hr_limiter_next_changed(owner.limiter, owner.now, &snapshot)) {
+            refused += receive_counter(standby.limiter, sources[i], &snapshot, 0, standby.now) == HR_E_FULL;
+        }
+        assert_int_equal(refused, 100);
+        assert_int_equal(ask(&standby, 60, "ip=customer", 1).allowed, 60);
+        fixture_close(&standby);
+        fixture_close(&owner);
+    }
+}
+
 static void heavy_keys_get_room_that_made_up_keys_do_not(void **state)
 {
     (void)state;
@@ -477,6 +503,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_limit_below_the_warning_is_not_blamed),
         cmocka_unit_test(keys_of_the_last_period_get_room_that_new_keys_do_not),
+        cmocka_unit_test(standby_copies_leave_the_room_of_last_periods_keys),
         cmocka_unit_test(heavy_keys_get_room_that_made_up_keys_do_not),
         cmocka_unit_test(a_scan_takes_no_room_from_copies),
         cmocka_unit_test(memory_is_full_before_a_counter_from_another_node_is_refused),
