@@ -171,8 +171,8 @@ class Regions(Figures):
         limits = case.limits_file(*(f"name: {name}, key: [api_key], {DAILY}, scope: global, cap: loose"
                                     for name in ("calls", "exports")),
                                   "name: backend, key: [service], quota: 90/year, scope: global")
-        world = self.enterContext(regions.World(case.OPTIONS.build, folder, limits, names=("eu", "us"), size=1))
-        eu, us = nodes = [region.nodes[0] for region in world.regions.values()]
+        world = self.enterContext(regions.World(case.OPTIONS.build, folder, limits, names=("ap", "eu", "us"), size=1))
+        ap, eu, us = nodes = [region.nodes[0] for region in world.regions.values()]
         allow_clock_changes(nodes)
         world.start()
         go_to_yesterday(nodes)
@@ -182,7 +182,7 @@ class Regions(Figures):
         eu.pause()
         cluster.until("the silence is noticed", lambda: figures(us, "k0") is None)
         self.charge(us, 600)
-        set_clocks([us], 0)
+        set_clocks([ap, us], 0)  # a region follows a step only if another confirms it
         self.charge(us, 5)
         result = headroom(us, "usage", "api_key=k0", "--limits", "calls")
         self.assertRegex(result.stdout.decode(),
