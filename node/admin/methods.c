@@ -5,18 +5,6 @@
 #include "node/admin/overrides/overrides.h"
 #include "node/admin/status/status.h"
 
-/* The clocks of this node go wrong by so much from now on: only where its file allows that. */
-static void set_clock(struct hr_control *control, const struct hr_params *params, uint64_t msgid, struct hr_packer *out)
-{
-    if (!control->config->chaos) {
-        hr_pack_failure(out, msgid, HR_CODE_PERMISSION_DENIED, "the node's file does not say chaos: true");
-        return;
-    }
-    atomic_store(&control->clock->steady_offset_ns, params->steady_offset_ms * HR_NS_PER_MS);
-    atomic_store(&control->clock->wall_offset_ns, params->wall_offset_ms * HR_NS_PER_MS);
-    hr_pack_success(out, msgid, "set");
-}
-
 static void dispatch(struct hr_control *control, const struct hr_call *call, const struct hr_params *params,
                      struct hr_now now, struct hr_packer *out)
 {
@@ -79,9 +67,6 @@ static void dispatch(struct hr_control *control, const struct hr_call *call, con
         return;
     case HR_METHOD_INCIDENTS:
         hr_incidents_api_list(control, call->msgid, out);
-        return;
-    case HR_METHOD_CHAOS_CLOCK:
-        set_clock(control, params, call->msgid, out);
         return;
     default:
         hr_overrides_api(control, call, params, now, out); /* without an answer, the caller says UNIMPLEMENTED */

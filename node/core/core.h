@@ -227,6 +227,10 @@ struct hr_wall hr_core_wall(const struct hr_core *core, struct hr_now now);
 /* The time by which stored and received entries are dropped: the same, but 0 while a starting node awaits it. */
 struct hr_wall hr_core_expiry_time(const struct hr_core *core, struct hr_now now);
 
+/* For the first core: as hr_ownership_announce_clock_step and its sibling. A standalone node has nobody to tell. */
+void hr_core_announce_clock_step(struct hr_core *first);
+bool hr_core_is_announcing_clock_step(const struct hr_core *first);
+
 /* This core's signals and the node's list edits. Changes to the edits are sent to the other nodes automatically. */
 struct hr_live *hr_core_live(struct hr_core *core);
 

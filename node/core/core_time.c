@@ -160,6 +160,18 @@ void hr_core_tick(struct hr_core *core, struct hr_now now)
     tick_routing(core, now);
 }
 
+void hr_core_announce_clock_step(struct hr_core *first)
+{
+    if (!first->is_alone) {
+        hr_ownership_announce_clock_step(first->ownership);
+    }
+}
+
+bool hr_core_is_announcing_clock_step(const struct hr_core *first)
+{
+    return !first->is_alone && hr_ownership_is_announcing_clock_step(first->ownership);
+}
+
 void hr_core_extend_discovery(struct hr_core *core, hr_ns now)
 {
     hr_ownership_extend_discovery(core->ownership, now);

@@ -34,9 +34,12 @@ static void answer(void *user, const struct hr_call *call, struct hr_now now, st
     hr_control_resume_all(control, thread->number);
 }
 
-static enum hr_served search(void *user, const struct hr_call *call, struct hr_packer *out)
+static enum hr_served begin_deferred(void *user, const struct hr_call *call, struct hr_packer *out)
 {
     struct hr_worker_thread *thread = user;
+    if (call->method == HR_METHOD_CHAOS_CLOCK) {
+        return hr_clock_calls_begin(&thread->clock_calls, call, out);
+    }
     return hr_searches_begin(&thread->searches, call, out);
 }
 
@@ -52,6 +55,7 @@ static void turn_of_each(void *user, struct hr_now now)
     hr_memory_log_turn(&thread->memory_log, &thread->daemon->control, thread->number, now.steady);
     hr_audit_turn(thread->daemon->control.audit, thread->number, now.steady);
     hr_searches_turn(&thread->searches, thread->worker, now.steady);
+    hr_clock_calls_turn(&thread->clock_calls, thread->worker);
 }
 
 /* --- the first worker --- */
@@ -215,13 +219,14 @@ static void turn_of_first(void *user, struct hr_now now)
 void hr_daemon_set_callbacks(struct hr_worker_thread *thread, struct hr_worker_config *config)
 {
     config->control = answer;
-    config->search = search;
+    config->deferred = begin_deferred;
     config->page = find_page;
     config->turn = thread->number == 0 ? turn_of_first : turn_of_each;
     config->stopped = thread->number == 0 ? worker_stopped : NULL;
     config->user = thread;
     thread->searches =
         (struct hr_searches){.control = &thread->daemon->control, .loop = &thread->loop, .worker = thread->number};
+    thread->clock_calls = (struct hr_clock_calls){.control = &thread->daemon->control, .worker = thread->number};
     if (thread->number == 0) {
         hr_core_set_handler(thread->daemon->control.cores[0], HR_PEER_MESSAGE_SEARCH, take_search_message,
                             thread->daemon);

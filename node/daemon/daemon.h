@@ -1,5 +1,5 @@
-/* Parts of the daemon: the decision log, its searches, and calls for a reload. For the files that assemble the node
- * (daemon_uv.h).
+/* Parts of the daemon: the decision log, its searches, and calls for a reload or a clock offset. For the files that
+ * assemble the node (daemon_uv.h).
  *
  * Thread: each section says which. */
 #ifndef HR_NODE_DAEMON_DAEMON_H
@@ -108,6 +108,29 @@ void hr_audit_note_reload(struct hr_audit *audit, const char *section, bool is_l
 
 /* The log's hr_attribute_hash_key. `audit` must not be NULL. */
 struct hr_hash_key hr_audit_key(const struct hr_audit *audit);
+
+/* --- clock_calls.c ---
+ * Clock calls: answers the method chaos.clock. A region holds a step until others show it (adr/0081), so the answer to
+ * a step waits until the other regions have heard of it. A step of all nodes is then in force when the last call ends.
+ * Thread: one worker's. Memory: the struct. */
+
+#define HR_CLOCK_CALLS_MAX 8 /* further calls are answered at once */
+
+struct hr_clock_calls {
+    /* Set by the caller, the rest being zero. */
+    const struct hr_control *control;
+    uint32_t worker;
+
+    uint32_t count;
+    struct hr_call waiting[HR_CLOCK_CALLS_MAX]; /* without their params */
+    hr_ns deadline;                             /* by the machine's steady clock, which no call offsets */
+};
+
+/* HR_SERVED_WAITING: hr_clock_calls_turn will answer. Otherwise the answer has been packed. */
+enum hr_served hr_clock_calls_begin(struct hr_clock_calls *calls, const struct hr_call *call, struct hr_packer *out);
+
+/* Call in each turn of the worker. */
+void hr_clock_calls_turn(struct hr_clock_calls *calls, struct hr_worker *worker);
 
 /* --- reload_calls_uv.c ---
  * Reload calls: reloads what SIGHUP does, and answers with the result. A call comes to any worker as the method

@@ -35,6 +35,7 @@ struct hr_worker_thread {
     struct hr_memory_log memory_log;
     struct hr_page_buffer page;
     struct hr_searches searches;
+    struct hr_clock_calls clock_calls;
     struct hr_worker *_Atomic worker; /* read by the store's thread */
 };
 

@@ -25,8 +25,9 @@ static enum hr_served serve(void *user, const struct hr_call *call, struct hr_no
     if (call->method == HR_METHOD_RELOAD && worker->config.reloads.begin != NULL) {
         return worker->config.reloads.begin(worker->config.reloads.user, call, out);
     }
-    if (call->method == HR_METHOD_AUDIT_SEARCH && worker->config.search != NULL) {
-        return worker->config.search(worker->config.user, call, out);
+    const bool may_wait = call->method == HR_METHOD_AUDIT_SEARCH || call->method == HR_METHOD_CHAOS_CLOCK;
+    if (may_wait && worker->config.deferred != NULL) {
+        return worker->config.deferred(worker->config.user, call, out);
     }
     if (served == HR_SERVED_ELSEWHERE) {
         answer_elsewhere(worker, call, now, out);

@@ -40,9 +40,9 @@ struct hr_worker;
 /* Answers a method that is not a shard's, at once. If it packs nothing, the answer is UNIMPLEMENTED. */
 typedef void hr_worker_control(void *user, const struct hr_call *call, struct hr_now now, struct hr_packer *out);
 
-/* Begins to answer audit.search or reload. HR_SERVED_WAITING: the answer follows in a later turn, through
+/* Begins to answer audit.search, chaos.clock or reload. HR_SERVED_WAITING: the answer follows in a later turn, through
  * hr_worker_end_answer. */
-typedef enum hr_served hr_worker_search(void *user, const struct hr_call *call, struct hr_packer *out);
+typedef enum hr_served hr_worker_deferred(void *user, const struct hr_call *call, struct hr_packer *out);
 
 /* Called in each turn. */
 typedef void hr_worker_turn(void *user, struct hr_now now);
@@ -52,7 +52,7 @@ typedef void hr_worker_stopped(void *user);
 
 /* What serves the method `reload`. Zero-filled: nothing does. */
 struct hr_worker_reloads {
-    hr_worker_search *begin;
+    hr_worker_deferred *begin;
     hr_worker_turn *turn;
     void *user;
 };
@@ -74,13 +74,13 @@ struct hr_worker_config {
     struct hr_gossip_config gossip;
     uint32_t connections_max; /* 1 to HR_CONNECTIONS_MAX */
     struct hr_session_limits session;
-    uint64_t partial_bytes_max; /* as in connection_uv.h */
-    hr_worker_control *control; /* may be NULL */
-    hr_worker_search *search;   /* may be NULL */
-    hr_connections_page *page;  /* may be NULL */
-    hr_worker_turn *turn;       /* may be NULL */
-    hr_worker_stopped *stopped; /* may be NULL */
-    void *user;                 /* passed to the five callbacks */
+    uint64_t partial_bytes_max;   /* as in connection_uv.h */
+    hr_worker_control *control;   /* may be NULL */
+    hr_worker_deferred *deferred; /* may be NULL */
+    hr_connections_page *page;    /* may be NULL */
+    hr_worker_turn *turn;         /* may be NULL */
+    hr_worker_stopped *stopped;   /* may be NULL */
+    void *user;                   /* passed to the five callbacks */
     struct hr_worker_reloads reloads;
 };
 
@@ -117,7 +117,7 @@ static inline uint16_t hr_worker_number_of(uint64_t ticket)
     return (uint16_t)(ticket >> HR_CORE_TICKET_BITS);
 }
 
-/* For `turn`: answers a call that `search` left waiting. A drain does not wait for such answers. */
+/* For `turn`: answers a call that `deferred` left waiting. A drain does not wait for such answers. */
 struct hr_packer hr_worker_begin_answer(struct hr_worker *worker);
 void hr_worker_end_answer(struct hr_worker *worker, const struct hr_call *call, struct hr_packer *answer);
 

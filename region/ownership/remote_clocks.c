@@ -11,15 +11,23 @@
 /* A reading counts for this long. The clocks may have been corrected since. */
 #define VALID_NS (3 * SEND_EVERY_NS)
 
+#define FLAG_QUESTION 1U
+#define FLAG_ANSWER 2U
+
 /* --- messages --- */
 
-void hr_remote_clock_message_encode(const struct hr_remote_clock_message *message,
-                                    uint8_t out[HR_REMOTE_CLOCK_MESSAGE_BYTES])
+size_t hr_remote_clock_message_encode(const struct hr_remote_clock_message *message,
+                                      uint8_t out[HR_REMOTE_CLOCK_MESSAGE_BYTES_MAX])
 {
-    struct hr_le_writer writer = hr_le_writer_of(out, HR_REMOTE_CLOCK_MESSAGE_BYTES);
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_REMOTE_CLOCK_MESSAGE_BYTES_MAX);
     hr_le_write_i64(&writer, message->shown.ns);
     hr_le_write_i64(&writer, message->stamp);
     hr_le_write_i64(&writer, message->echo);
+    const unsigned flags = (message->is_question ? FLAG_QUESTION : 0) | (message->is_answer ? FLAG_ANSWER : 0);
+    if (flags != 0) {
+        hr_le_write_u8(&writer, (uint8_t)flags);
+    }
+    return writer.used;
 }
 
 enum hr_err hr_remote_clock_message_decode(struct hr_span body, struct hr_remote_clock_message *ret_message)
@@ -28,11 +36,17 @@ enum hr_err hr_remote_clock_message_decode(struct hr_span body, struct hr_remote
     const int64_t shown = hr_le_read_i64(&reader);
     const hr_ns stamp = hr_le_read_i64(&reader);
     const hr_ns echo = hr_le_read_i64(&reader);
+    const bool has_flags = !hr_le_is_at_end(&reader);
+    const unsigned flags = has_flags ? hr_le_read_u8(&reader) : 0;
+    if (has_flags && (flags == 0 || flags > (FLAG_QUESTION | FLAG_ANSWER))) {
+        return HR_E_CORRUPT;
+    }
     if (!hr_le_is_at_end(&reader) || shown != hr_clamp_time(shown) || stamp != hr_clamp_time(stamp) ||
         echo != hr_clamp_time(echo)) {
         return HR_E_CORRUPT;
     }
-    *ret_message = (struct hr_remote_clock_message){{shown}, stamp, echo};
+    *ret_message = (struct hr_remote_clock_message){
+        {shown}, stamp, echo, .is_question = (flags & FLAG_QUESTION) != 0, .is_answer = (flags & FLAG_ANSWER) != 0};
     return HR_OK;
 }
 
@@ -41,34 +55,62 @@ static bool is_remote(const struct hr_members *members, uint32_t member)
     return strcmp(members->all[member].region, members->all[members->self].region) != 0;
 }
 
+static bool is_recipient(const struct hr_members *members, uint32_t member)
+{
+    return is_remote(members, member) && hr_member_is_live(&members->all[member]) &&
+           hr_member_understands(&members->all[member], HR_PEER_MESSAGE_REMOTE_CLOCK);
+}
+
 static hr_ns echo_of(const struct hr_remote_clock *clock, hr_ns now)
 {
     return clock->arrived_at == 0 ? 0 : hr_clock_shows(clock->stamp - clock->arrived_at, now);
 }
 
+static void send_to(struct hr_remote_clocks *clocks, uint32_t member, struct hr_wall shown, hr_ns now)
+{
+    struct hr_remote_clock *clock = &clocks->by_member[member];
+    const struct hr_remote_clock_message message = {shown, hr_clamp_time(now), echo_of(clock, now),
+                                                    .is_question = clock->is_asked, .is_answer = clock->has_asked};
+    uint8_t body[HR_REMOTE_CLOCK_MESSAGE_BYTES_MAX];
+    const size_t bytes = hr_remote_clock_message_encode(&message, body);
+    hr_outbox_send(clocks->outbox, HR_PEER_MESSAGE_REMOTE_CLOCK, clocks->members->all[member].id,
+                   (struct hr_span){(const char *)body, bytes});
+    clock->has_asked = false;
+}
+
 void hr_remote_clocks_send(struct hr_remote_clocks *clocks, int64_t ahead_ns, hr_ns now)
 {
-    const struct hr_members *members = clocks->members;
     const int64_t shown = hr_clock_shows(ahead_ns, now);
     const int64_t step_ns = shown - hr_clock_shows(clocks->told_ns, now);
-    if (now < clocks->send_at && hr_max(step_ns, -step_ns) <= HR_NS_PER_S) {
-        return;
+    const bool is_due = now >= clocks->send_at || hr_max(step_ns, -step_ns) > HR_NS_PER_S;
+    if (is_due) {
+        clocks->send_at = hr_next_beat(now, SEND_EVERY_NS);
+        clocks->told_ns = ahead_ns;
     }
-    clocks->send_at = hr_next_beat(now, SEND_EVERY_NS);
-    clocks->told_ns = ahead_ns;
 
-    for (uint32_t i = 0; i < members->count; i++) {
-        const struct hr_member *member = &members->all[i];
-        if (is_remote(members, i) && hr_member_is_live(member) &&
-            hr_member_understands(member, HR_PEER_MESSAGE_REMOTE_CLOCK)) {
-            const struct hr_remote_clock_message message = {
-                {shown}, hr_clamp_time(now), echo_of(&clocks->by_member[i], now)};
-            uint8_t body[HR_REMOTE_CLOCK_MESSAGE_BYTES];
-            hr_remote_clock_message_encode(&message, body);
-            hr_outbox_send(clocks->outbox, HR_PEER_MESSAGE_REMOTE_CLOCK, member->id,
-                           (struct hr_span){(const char *)body, sizeof(body)});
+    for (uint32_t i = 0; i < clocks->members->count; i++) {
+        if ((is_due || clocks->by_member[i].has_asked) && is_recipient(clocks->members, i)) {
+            send_to(clocks, i, (struct hr_wall){shown}, now);
         }
     }
+}
+
+void hr_remote_clocks_ask(struct hr_remote_clocks *clocks)
+{
+    clocks->send_at = 0;
+    for (uint32_t i = 0; i < clocks->members->count; i++) {
+        clocks->by_member[i].is_asked = is_recipient(clocks->members, i);
+    }
+}
+
+bool hr_remote_clocks_await_answer(const struct hr_remote_clocks *clocks)
+{
+    for (uint32_t i = 0; i < clocks->members->count; i++) {
+        if (clocks->by_member[i].is_asked && is_recipient(clocks->members, i)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool hr_remote_clocks_receive(struct hr_remote_clocks *clocks, uint32_t member, struct hr_span body, hr_ns now)
@@ -78,11 +120,14 @@ bool hr_remote_clocks_receive(struct hr_remote_clocks *clocks, uint32_t member, 
     if (hr_remote_clock_message_decode(body, &message) != HR_OK) {
         return false;
     }
+    const struct hr_remote_clock before = clocks->by_member[member];
     clocks->by_member[member] = (struct hr_remote_clock){
         .arrived_at = now,
         .stamp = message.stamp,
         .least_ns = message.shown.ns - now,
         .most_ns = message.echo == 0 ? INT64_MAX : message.shown.ns - hr_min(message.echo, now),
+        .is_asked = before.is_asked && !message.is_answer,
+        .has_asked = before.has_asked || message.is_question,
     };
     return true;
 }

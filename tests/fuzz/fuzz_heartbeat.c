@@ -39,8 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     }
     struct hr_remote_clock_message remote;
     if (hr_remote_clock_message_decode(body, &remote) == HR_OK) {
-        hr_remote_clock_message_encode(&remote, out);
-        require_same(body, out, HR_REMOTE_CLOCK_MESSAGE_BYTES);
+        require_same(body, out, hr_remote_clock_message_encode(&remote, out));
     }
     if (hr_vote_decode(body, &vote) == HR_OK) {
         require_same(body, out, hr_vote_encode(&vote, out));

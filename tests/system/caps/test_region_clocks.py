@@ -163,6 +163,21 @@ class Steps(Regions):
         self.assertTrue(all(self.goes_by(node, STEP_S + DAY_S // 2) for node in (self.eu, self.us)))
         self.assertEqual(self.spend("us", "loose", "old"), [100] * CUSTOMERS)
 
+    def check_that_steps_of_all_nodes_are_in_force_at_once(self):
+        nodes = [node for name in self.world.names for node in self.world.nodes(name)]
+        for offset_s in STEP_S + DAY_S // 2, 2 * STEP_S + DAY_S // 4, 3 * STEP_S + DAY_S // 8:
+            for node in self.dice.sample(nodes, len(nodes)):
+                self.assertEqual(node.ask("chaos.clock", wall_offset_ms=offset_s * 1000), {"set": True})
+            self.assertEqual([self.goes_by(node, offset_s) for node in nodes], [True] * len(nodes))
+
+    def test_a_step_of_all_nodes_is_in_force_when_the_last_call_returns(self):
+        self.start(("ap", "eu", "us"))
+        self.check_that_steps_of_all_nodes_are_in_force_at_once()
+
+    def test_so_it_is_in_regions_of_three(self):
+        self.start(size=3)
+        self.check_that_steps_of_all_nodes_are_in_force_at_once()
+
     def test_a_region_that_starts_behind_is_named_and_can_be_corrected(self):
         self.start(("ap", "eu", "us"), offsets_s={"us": -300})
         self.await_report(self.eu, "The clocks of the region us are (299|300) s behind the time of eu")

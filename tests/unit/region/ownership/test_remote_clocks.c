@@ -32,14 +32,14 @@ static int set_up(void **state)
 
 static void hear(uint32_t member, struct hr_remote_clock_message message)
 {
-    uint8_t body[HR_REMOTE_CLOCK_MESSAGE_BYTES];
-    hr_remote_clock_message_encode(&message, body);
-    assert_true(hr_remote_clocks_receive(&clocks, member, (struct hr_span){(const char *)body, sizeof(body)}, NOW));
+    uint8_t body[HR_REMOTE_CLOCK_MESSAGE_BYTES_MAX];
+    const size_t bytes = hr_remote_clock_message_encode(&message, body);
+    assert_true(hr_remote_clocks_receive(&clocks, member, (struct hr_span){(const char *)body, bytes}, NOW));
 }
 
 static void hear_at_once(uint32_t member, int64_t off_ns)
 {
-    hear(member, (struct hr_remote_clock_message){{NOW + AHEAD + off_ns}, 1, NOW});
+    hear(member, (struct hr_remote_clock_message){{NOW + AHEAD + off_ns}, 1, .echo = NOW});
 }
 
 static int64_t first_reported_s(void)
@@ -69,11 +69,11 @@ static void a_late_message_neither_confirms_a_step_back_nor_is_reported(void **s
 {
     (void)state;
     const hr_ns sent_at = NOW - SECONDS(30);
-    hear(1, (struct hr_remote_clock_message){{sent_at + AHEAD}, 1, sent_at});
+    hear(1, (struct hr_remote_clock_message){{sent_at + AHEAD}, 1, .echo = sent_at});
     assert_false(hr_remote_clocks_confirm(&clocks, AHEAD - SECONDS(30), NOW));
     assert_int_equal(first_reported_s(), 0);
 
-    hear(1, (struct hr_remote_clock_message){{sent_at + AHEAD}, 1, 0}); /* it has not heard this node yet */
+    hear(1, (struct hr_remote_clock_message){{sent_at + AHEAD}, 1, .echo = 0}); /* it has not heard this node yet */
     assert_false(hr_remote_clocks_confirm(&clocks, AHEAD - SECONDS(30), NOW));
     assert_int_equal(first_reported_s(), 0);
 }
@@ -86,7 +86,7 @@ static void offsets_are_reported_from_ten_seconds(void **state)
         hear_at_once(1, SECONDS(cases_s[i][0]));
         assert_int_equal(first_reported_s(), cases_s[i][1]);
     }
-    hear(1, (struct hr_remote_clock_message){{HR_TIME_NS_MAX}, HR_TIME_NS_MAX, HR_TIME_NS_MAX});
+    hear(1, (struct hr_remote_clock_message){{HR_TIME_NS_MAX}, HR_TIME_NS_MAX, .echo = HR_TIME_NS_MAX});
     assert_int_equal(first_reported_s(), (HR_TIME_NS_MAX - NOW - AHEAD) / HR_NS_PER_S);
 }
 
@@ -110,10 +110,27 @@ static void only_regions_of_this_release_can_confirm(void **state)
     assert_false(hr_remote_clocks_can_confirm(&clocks));
 }
 
+static void only_an_answer_or_a_death_ends_the_wait_for_a_member(void **state)
+{
+    (void)state;
+    all[3].incarnation = hr_first_incarnation(1, 5);
+    assert_false(hr_remote_clocks_await_answer(&clocks));
+    hr_remote_clocks_ask(&clocks);
+    hear(1, (struct hr_remote_clock_message){{NOW + AHEAD}, 1, NOW, .is_answer = true});
+    all[4].state = HR_MEMBER_DEAD;
+    hear_at_once(2, 0);
+    hear(2, (struct hr_remote_clock_message){{NOW + AHEAD}, 1, NOW, .is_question = true});
+    assert_true(hr_remote_clocks_await_answer(&clocks));
+    hear(2, (struct hr_remote_clock_message){{NOW + AHEAD}, 1, NOW, .is_answer = true});
+    assert_false(hr_remote_clocks_await_answer(&clocks));
+}
+
 static void malformed_messages_are_refused(void **state)
 {
     (void)state;
-    char body[HR_REMOTE_CLOCK_MESSAGE_BYTES + 1] = {0};
+    char body[HR_REMOTE_CLOCK_MESSAGE_BYTES_MAX] = {0};
+    assert_false(hr_remote_clocks_receive(&clocks, 1, (struct hr_span){body, sizeof(body)}, NOW));
+    body[sizeof(body) - 1] = 4; /* an unknown flag */
     assert_false(hr_remote_clocks_receive(&clocks, 1, (struct hr_span){body, sizeof(body)}, NOW));
     assert_false(hr_remote_clocks_receive(&clocks, 1, (struct hr_span){body, sizeof(body) - 2}, NOW));
     for (size_t field = 0; field < 3; field++) {
@@ -130,6 +147,7 @@ int main(void)
         cmocka_unit_test_setup(a_late_message_neither_confirms_a_step_back_nor_is_reported, set_up),
         cmocka_unit_test_setup(offsets_are_reported_from_ten_seconds, set_up),
         cmocka_unit_test_setup(only_regions_of_this_release_can_confirm, set_up),
+        cmocka_unit_test_setup(only_an_answer_or_a_death_ends_the_wait_for_a_member, set_up),
         cmocka_unit_test_setup(malformed_messages_are_refused, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
