@@ -720,6 +720,11 @@ kinds=stop,disk-slow,starve,slow,disk-full,swizzle,overtake,crash,narrow,dead-fl
 "$chaos" sim --workload mixed --seed 7500312 --regions 1 --nodes 3 --workers 1 --rps 300 --lasts 120s \
     --limits docs/examples/llm-gateway/limits.yaml --faults "$kinds" --layout spread
 
+# A region starts with its clocks days ahead. It repeated its reports until the other region reached their period.
+printf '%s\n' "3588 3448 stop us" "5471 3637 step-wall us 495826130" >"$folder/schedule"
+"$chaos" sim --seed 252898301883558 --regions 2 --nodes 2 --lasts 20s --rps 200 --keys 1000 --flush 1000ms --workers 1 \
+    --route 0 --clocks wrong --start 2028-09-30T23:59:10Z --loose --workload customers --schedule "$folder/schedule"
+
 # A dead link, and one region's clocks a day ahead.
 for name in link step; do
     sim --seed 1 --regions 3 --nodes 2 --lasts 50s --keys 100 --limits chaos/defects/across.yaml \

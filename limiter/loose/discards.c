@@ -2,6 +2,9 @@
 
 #include "limiter/limiter_state.h"
 
+/* Clocks that are apart by less than this cost a few repeated reports at a period's end, and no resync. */
+#define REPEATED_S_MAX 60
+
 static bool has_limit_for(const struct hr_versions *versions, const struct hr_usage_rule *rule)
 {
     const struct hr_version *version = &versions->versions[hr_versions_named(versions, rule->name)];
@@ -49,10 +52,40 @@ bool hr_usage_must_be_repeated(const struct hr_limiter *limiter, const struct hr
     return cell->version != 0 && cell->id.hi == report->id.hi;
 }
 
+bool hr_usage_discard_early(struct hr_limiter *limiter, const struct hr_version *version,
+                            const struct hr_usage_report *report, int64_t current)
+{
+    if (!hr_algorithm_has_calendar(version->rule.algorithm)) {
+        return false;
+    }
+    /* Under another anchor day the period may have begun, and the next request makes the days agree. */
+    if (hr_unit_is_anchored(version->rule.unit) && hr_quota_anchor_of(report->period) != hr_quota_anchor_of(current)) {
+        return false;
+    }
+    const int64_t end_s = version->clock.current.end_s;
+    if (end_s - limiter->now.wall.ns / HR_NS_PER_S <= REPEATED_S_MAX) {
+        return false;
+    }
+    struct hr_usage_discards *discards = &limiter->usage.discards;
+    if (discards->resync_at_s == 0 || end_s < discards->resync_at_s) {
+        discards->resync_at_s = end_s;
+    }
+    return true;
+}
+
+void hr_usage_review_early(struct hr_limiter *limiter, struct hr_now now)
+{
+    struct hr_usage_discards *discards = &limiter->usage.discards;
+    if (discards->resync_at_s != 0 && hr_limiter_wall(limiter, now).ns / HR_NS_PER_S >= discards->resync_at_s) {
+        limiter->usage.needs_resync = true;
+        discards->resync_at_s = 0;
+    }
+}
+
 void hr_usage_review_discards(struct hr_limiter *limiter)
 {
     struct hr_usage_discards *discards = &limiter->usage.discards;
-    bool is_wanted = discards->has_more;
+    bool is_wanted = discards->has_more || discards->resync_at_s != 0; /* a time zone may have changed */
     for (uint32_t i = 0; i < discards->count; i++) {
         is_wanted |= has_limit_for(&limiter->versions, &discards->rules[i]);
     }

@@ -466,8 +466,11 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
     if (hr_usage_kind_of(version->rule.algorithm) == HR_USAGE_PERIODIC) {
         const union hr_state state = current_state(limiter, cell, report, &context);
         int64_t current = hr_usage_period_of(&state, &version->rule), reported = local_period(report, origin);
-        if (reported != current) {
-            return reported < current || hr_defect(NEXT_PERIOD_LOST); /* a period that is over needs nothing */
+        if (reported < current) {
+            return true; /* a period that is over needs nothing */
+        }
+        if (reported > current) {
+            return hr_defect(NEXT_PERIOD_LOST) || hr_usage_discard_early(limiter, version, report, current);
         }
         cell->state = state;
     }

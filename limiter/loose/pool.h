@@ -146,11 +146,12 @@ struct hr_usage_rule {
     enum hr_on_partition on_partition; /* throttle only */
 };
 
-/* The rules whose reports were dropped (discards.h). */
+/* What is remembered of reports that were dropped (discards.h). */
 #define HR_USAGE_DISCARDS_MAX 16U
 struct hr_usage_discards {
     uint32_t count;
-    bool has_more; /* than there is room for */
+    bool has_more;       /* than there is room for */
+    int64_t resync_at_s; /* the earliest Unix time at which a dropped report's period may begin; 0: there is none */
     struct hr_usage_rule rules[HR_USAGE_DISCARDS_MAX];
 };
 

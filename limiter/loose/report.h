@@ -117,8 +117,8 @@ struct hr_usage_origin {
 };
 
 /* Books a report that is no release, and whose numbers are at most HR_COST_MAX. Most reports of a limit that is
- * missing here are dropped (discards.h). False: try again later, because there is no memory, its period has not begun
- * here, or it must wait for its limit. */
+ * missing here, or of a much later period, are dropped (discards.h). False: try again later, because there is no
+ * memory, its period is about to begin here, or it must wait for its limit. */
 bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *report,
                      const struct hr_usage_origin *origin, struct hr_now now);
 

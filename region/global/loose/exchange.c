@@ -7,6 +7,7 @@
 #include "base/feature_level.h"
 #include "base/varint.h"
 #include "gossip/message/protocol_level.h"
+#include "limiter/loose/discards.h"
 #include "region/global/loose/batch.h"
 #include "region/global/loose/in_flight.h"
 #include "region/global/loose/peers.h"
@@ -380,7 +381,7 @@ static void claim_anew(struct hr_loose *loose, uint32_t worker)
     }
 }
 
-static void update_pools(struct hr_loose *loose, const struct hr_cap_standing *standing)
+static void update_pools(struct hr_loose *loose, const struct hr_cap_standing *standing, struct hr_now now)
 {
     bool are_reports_late = false;
     for (uint32_t region = 0; region < loose->config.regions.count; region++) {
@@ -394,6 +395,7 @@ static void update_pools(struct hr_loose *loose, const struct hr_cap_standing *s
         for (uint32_t round = 0; round < (loose->phase == RUNNING ? 1 : HR_USAGE_LAZY_ROUNDS); round++) {
             hr_usage_promote(pool, loose->lazy_round + round);
         }
+        hr_usage_review_early(loose->config.limiters[worker], now);
         if (pool->needs_resync) {
             pool->needs_resync = pool->has_all_regions = false;
             loose->asks_for_resync = true;
@@ -461,7 +463,7 @@ void hr_loose_tick(struct hr_loose *loose, const struct hr_cap_standing *standin
         hr_loose_peers_tick(&loose->peers, standing, now.steady);
         hr_loose_share_stops(&loose->peers, map, loose->config.outbox, now);
         update_healing(loose, now.steady);
-        update_pools(loose, standing);
+        update_pools(loose, standing, now);
         update_map(loose, now.steady);
         send_heartbeats(loose, now.steady);
         loose->batch.serves_queues = true;

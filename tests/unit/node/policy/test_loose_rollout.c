@@ -1,5 +1,6 @@
 /* A loose cap while one region has a changed limits file and the other has not. */
 #include "limiter/adjust/adjust.h"
+#include "limiter/loose/discards.h"
 #include "node/config/limits/limits.h"
 #include "region/global/loose/wire.h"
 #include "tests/lib/policy_fixture.h"
@@ -168,6 +169,51 @@ static void dropped_reports_are_asked_for_when_their_limit_comes(void **state)
         assert_false(resync_if_needed());
         close_regions();
     }
+}
+
+/* EU spends 60 by a clock that is a day ahead, and reports that. Returns whether US has acknowledged the report. */
+static bool report_from_tomorrow(void)
+{
+    const struct hr_now today = now;
+    struct hr_usage_export export;
+    now.wall.ns += SECONDS(HR_S_PER_DAY);
+    assert_true(take(&regions[EU], "org=a", 60));
+    assert_true(hr_usage_export(regions[EU].limiter, now, &export));
+    assert_false(hr_usage_export(regions[EU].limiter, now, &(struct hr_usage_export){0})); /* ends the pass */
+    now = today;
+    return hr_usage_import(regions[US].limiter, hr_usage_address(&export, US), &(struct hr_usage_origin){.region = EU},
+                           now);
+}
+
+static void dropped_reports_are_asked_for_when_their_period_begins(void **state)
+{
+    (void)state;
+    open_with(LIMIT("quota: 100/day"), LIMIT("quota: 100/day"));
+    assert_true(report_from_tomorrow());
+    pass(SECONDS(HR_S_PER_DAY - 1));
+    hr_usage_review_early(regions[US].limiter, now);
+    assert_false(hr_usage_pool_of(regions[US].limiter)->needs_resync);
+    assert_int_equal(remaining(&regions[US], "org=a"), 100);
+
+    pass(SECONDS(1));
+    hr_usage_review_early(regions[US].limiter, now);
+    assert_true(resync_if_needed());
+    assert_int_equal(remaining(&regions[US], "org=a"), 40);
+    hr_usage_review_early(regions[US].limiter, now);
+    assert_false(resync_if_needed());
+    close_regions();
+}
+
+static void a_report_of_a_period_that_is_about_to_begin_is_repeated(void **state)
+{
+    (void)state;
+    open_with(LIMIT("quota: 100/day"), LIMIT("quota: 100/day"));
+    pass(SECONDS(HR_S_PER_DAY - 60));
+    assert_false(report_from_tomorrow());
+    pass(SECONDS(60));
+    hr_usage_review_early(regions[US].limiter, now);
+    assert_false(hr_usage_pool_of(regions[US].limiter)->needs_resync);
+    close_regions();
 }
 
 static void a_sender_that_corrects_its_period_reports_again(void **state)
@@ -340,6 +386,8 @@ int main(void)
         cmocka_unit_test(each_region_enforces_its_own_numbers_meanwhile),
         cmocka_unit_test(the_numbers_are_sent_once_in_a_message),
         cmocka_unit_test(dropped_reports_are_asked_for_when_their_limit_comes),
+        cmocka_unit_test(dropped_reports_are_asked_for_when_their_period_begins),
+        cmocka_unit_test(a_report_of_a_period_that_is_about_to_begin_is_repeated),
         cmocka_unit_test(a_sender_that_corrects_its_period_reports_again),
         cmocka_unit_test(a_new_period_in_one_region_after_the_other_counts_usage_once),
         cmocka_unit_test(a_block_arrives_when_its_penalty_comes),
