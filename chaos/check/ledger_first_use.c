@@ -8,7 +8,8 @@
  *
  * A failover must keep the end of a window that was safe before the outage and outlasts it. Any other window may be
  * opened again, so its units count as new. What the fallback admitted may open a window as of that time, also if it
- * arrives after its own window has ended (docs/internals/bounds.md). */
+ * arrives after its own window has ended. If the node had a copy, that window ends with the copy's, which is late by
+ * the copy's transit (docs/internals/bounds.md). */
 #include <inttypes.h>
 
 #include "base/minmax.h"
@@ -46,12 +47,24 @@ void hr_first_use_note_sent(const struct hr_ledger_entry *entry)
     }
 }
 
+/* The earliest end of a window that the call opens through a journal. A copy that was held up in the outage shows a
+ * window as open after its end, and may show it so for only a moment longer. */
+static hr_ns earliest_late_end(const struct hr_ledger_entry *entry)
+{
+    const struct hr_outage *outage = &entry->domain->outage;
+    const hr_ns began = hr_ledger_times(entry->ledger, entry->limit, outage->began_at, outage->began_at).most_early;
+    if (outage->has_held_messages && entry->account->window.late > began) {
+        return entry->times.least_early;
+    }
+    return entry->times.least_early + period_of(entry);
+}
+
 void hr_first_use_note_end(const struct hr_ledger_entry *entry, bool may_be_charged, bool may_be_degraded)
 {
     struct hr_first_use *window = &entry->account->window;
     window->answered_at = entry->query->at;
     if (may_be_charged && may_be_degraded) {
-        hr_ns end = entry->times.least_early + period_of(entry);
+        hr_ns end = earliest_late_end(entry);
         window->journal_early =
             window->journal_late > entry->times.least_early ? hr_min(window->journal_early, end) : end;
         window->journal_late = entry->times.least_late + period_of(entry);
