@@ -720,6 +720,11 @@ kinds=stop,disk-slow,starve,slow,disk-full,swizzle,overtake,crash,narrow,dead-fl
 "$chaos" sim --workload mixed --seed 7500312 --regions 1 --nodes 3 --workers 1 --rps 300 --lasts 120s \
     --limits docs/examples/llm-gateway/limits.yaml --faults "$kinds" --layout spread
 
+# The disks recover just before a clean stop ends. The standbys' copies were merged, with their preallocated units.
+printf '%s\n' "6000 2000 disk-fail eu" "7620 380 stop eu-1" >"$folder/schedule"
+"$chaos" sim --seed 252898301883391 --regions 1 --nodes 3 --lasts 20s --rps 300 --keys 1000 --flush 100ms --workers 1 \
+    --route 100 --clocks right --limits chaos/defects/reserved.yaml --ids --schedule "$folder/schedule"
+
 # A region starts with its clocks days ahead. It repeated its reports until the other region reached their period.
 printf '%s\n' "3588 3448 stop us" "5471 3637 step-wall us 495826130" >"$folder/schedule"
 "$chaos" sim --seed 252898301883558 --regions 2 --nodes 2 --lasts 20s --rps 200 --keys 1000 --flush 1000ms --workers 1 \
