@@ -41,9 +41,9 @@ def metrics(node):
 
 
 class Regions(case.Case):
-    def start(self, names=("eu", "us"), size=1, has_tls=False, old=(), offsets_s=None):
+    def start(self, names=("eu", "us"), size=1, has_tls=False, old=(), offsets_s=None, workers=1):
         """Each region has a real clock of its own, in `clocks`."""
-        world = regions.World(case.OPTIONS.build, self.folder, LIMITS, names, size, deadline="2s")
+        world = regions.World(case.OPTIONS.build, self.folder, LIMITS, names, size, deadline="2s", workers=workers)
         self.world = self.enterContext(world)
         self.clocks = {name: wall_clock.WallClock(case.OPTIONS.build, self.folder, (offsets_s or {}).get(name, 0))
                        for name in names}
@@ -131,6 +131,13 @@ class Regions(case.Case):
         self.assertTrue(self.is_banned("before"))
         cluster.until("the brief ban is over", lambda: self.eu.ask("check", attributes={"caller": "brief"})["allowed"])
 
+    def check_that_steps_of_all_nodes_are_in_force_at_once(self):
+        nodes = [node for name in self.world.names for node in self.world.nodes(name)]
+        for offset_s in STEP_S + DAY_S // 2, 2 * STEP_S + DAY_S // 4, 3 * STEP_S + DAY_S // 8:
+            for node in self.dice.sample(nodes, len(nodes)):
+                self.assertEqual(node.ask("chaos.clock", wall_offset_ms=offset_s * 1000), {"set": True})
+            self.assertEqual([self.goes_by(node, offset_s) for node in nodes], [True] * len(nodes))
+
 
 class Steps(Regions):
     def test_a_step_of_the_real_clock_changes_nothing(self):
@@ -163,19 +170,8 @@ class Steps(Regions):
         self.assertTrue(all(self.goes_by(node, STEP_S + DAY_S // 2) for node in (self.eu, self.us)))
         self.assertEqual(self.spend("us", "loose", "old"), [100] * CUSTOMERS)
 
-    def check_that_steps_of_all_nodes_are_in_force_at_once(self):
-        nodes = [node for name in self.world.names for node in self.world.nodes(name)]
-        for offset_s in STEP_S + DAY_S // 2, 2 * STEP_S + DAY_S // 4, 3 * STEP_S + DAY_S // 8:
-            for node in self.dice.sample(nodes, len(nodes)):
-                self.assertEqual(node.ask("chaos.clock", wall_offset_ms=offset_s * 1000), {"set": True})
-            self.assertEqual([self.goes_by(node, offset_s) for node in nodes], [True] * len(nodes))
-
     def test_a_step_of_all_nodes_is_in_force_when_the_last_call_returns(self):
-        self.start(("ap", "eu", "us"))
-        self.check_that_steps_of_all_nodes_are_in_force_at_once()
-
-    def test_so_it_is_in_regions_of_three(self):
-        self.start(size=3)
+        self.start(("ap", "eu", "us"), workers=2)
         self.check_that_steps_of_all_nodes_are_in_force_at_once()
 
     def test_a_region_that_starts_behind_is_named_and_can_be_corrected(self):
@@ -197,6 +193,10 @@ class Steps(Regions):
 
 
 class Larger(Regions):
+    def test_a_step_of_all_nodes_is_in_force_at_once_in_regions_of_three(self):
+        self.start(size=3, workers=2)
+        self.check_that_steps_of_all_nodes_are_in_force_at_once()
+
     def test_a_step_changes_nothing_in_regions_of_three_with_tls(self):
         self.start(size=3, has_tls=True)
         self.check_that_a_step_changes_nothing(self.step_by_rpc)
