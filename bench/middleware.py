@@ -1,18 +1,22 @@
-"""The latency that each middleware adds to a route, beside its ecosystem's usual limiter on Redis. The applications
-run on one processor; the node, Redis and the client on the other. They take turns in each round. It
-needs redis-server, go and npm. docs/internals/measuring.md#middleware has the method.
+"""The processor time that each middleware adds to a request, beside its framework's usual limiter on Redis. The
+applications and the client run on one processor; the node and Redis on the other. It needs redis-server, go and npm.
+docs/internals/measuring.md#middleware has the method.
 
-    python3 bench/middleware.py build/release [--rounds N] [--requests N]"""
+    python3 bench/middleware.py build/release [--starts N] [--rounds N] [--frameworks NAME...]"""
 import argparse
 import contextlib
+import dataclasses
+import math
 import os
 import pathlib
+import random
 import shutil
 import socket
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from typing import Any
 
 import lab
@@ -23,15 +27,37 @@ import programs  # noqa: E402  its folder is known only now
 
 KEYS = 100
 LIMITS = "limits: [{name: per-key, key: [api_key], algorithm: fixed_window, rate: 1M/h}]\n"
-WARM_UP_REQUESTS = 20000  # Node.js needs about 15,000 requests to reach its final speed.
-# Each framework's applications, and a header that shows the limiter at work.
+IN_FLIGHT = 16
+TURNS = 4  # of each application in a round, so that a round includes garbage collections
+ROUNDS_MIN = 6  # Fewer give no confidence interval.
+SETTLE_S = 0.01  # The kernel's count of processor time is exact only for a thread that is not running.
+CONTROL = "control"  # a second process of the application "headroom"
 OURS, THEIRS = b"\r\nratelimit: ", b"ratelimit-remaining: "
-APPS = {
-    "FastAPI": {"bare": b"", "headroom": OURS, "slowapi_middleware": THEIRS, "slowapi_decorator": b""},
-    "Express": {"bare": b"", "headroom": OURS, "headroom_store": THEIRS, "rate_limit_redis": THEIRS},
-    "Fastify": {"bare": b"", "headroom": OURS, "fastify_rate_limit": THEIRS},
-    "net/http": {"bare": b"", "headroom": OURS, "redis_rate": THEIRS},
+
+
+@dataclasses.dataclass
+class Framework:
+    """Its applications, each with a header that shows the limiter at work, and the requests in one turn."""
+    headers: dict[str, bytes]
+    turn: int
+    warm_up_rounds: int
+
+
+FRAMEWORKS = {
+    "FastAPI": Framework({"bare": b"", "headroom": OURS, "slowapi_middleware": THEIRS, "slowapi_decorator": b""},
+                         turn=48, warm_up_rounds=2),
+    # Node.js needs about 15,000 requests to reach its final speed.
+    "Express": Framework({"bare": b"", "headroom": OURS, "headroom_store": THEIRS, "rate_limit_redis": THEIRS},
+                         turn=192, warm_up_rounds=24),
+    "Fastify": Framework({"bare": b"", "headroom": OURS, "fastify_rate_limit": THEIRS}, turn=384, warm_up_rounds=12),
+    "net/http": Framework({"bare": b"", "headroom": OURS, "redis_rate": THEIRS}, turn=384, warm_up_rounds=2),
 }
+
+
+@dataclasses.dataclass
+class App:
+    server: lab.Server
+    header: bytes
 
 
 def request(number: int) -> bytes:
@@ -65,7 +91,7 @@ def build_apps(build: pathlib.Path) -> dict[str, list[Any]]:
     subprocess.run(["sh", HERE.parent / "tests/interop/adapters/node/build.sh", client], check=True)
     subprocess.run(["go", "build", "-buildvcs=false", "-o", folder / "app"], cwd=HERE / "middleware_go", check=True)
     return {"FastAPI": [python, "-B", "-m", "uvicorn", "--app-dir", HERE, "--factory", "middleware_app:{name}",
-                        "--host", "127.0.0.1", "--port", "{port}", "--no-access-log"],
+                        "--host", "127.0.0.1", "--port", "{port}", "--no-access-log", "--timeout-keep-alive", "600"],
             "Express": ["node", folder / "app.mjs", "express", "{name}", "{port}"],
             "Fastify": ["node", folder / "app.mjs", "fastify", "{name}", "{port}"],
             "net/http": [folder / "app", "{name}", "{port}"]}
@@ -82,55 +108,114 @@ def keep(stack: contextlib.ExitStack, server: lab.Server) -> lab.Server:
     return server
 
 
-def latency_us(app: lab.Server, header: bytes, requests: int) -> float:
-    """The median of requests that are sent one after another."""
-    times = []
-    with socket.create_connection(("127.0.0.1", app.port), 10) as connection:
-        for number in range(requests):
-            began_at, response = time.perf_counter(), b""
+def read_response(app: App, connection: socket.socket) -> None:
+    response = b""
+    while not response.endswith(b"}") and (more := connection.recv(1 << 16)):
+        response += more
+    if not response.startswith(b"HTTP/1.1 200") or app.header not in response.lower():
+        raise RuntimeError(f"{app.server.name}: {response!r}")
+
+
+def send(app: App, connections: list[socket.socket], requests: int) -> None:
+    """Sends bursts of one request on each connection. A burst starts when the last one is answered."""
+    for first in range(0, requests, len(connections)):
+        for number, connection in enumerate(connections, first):
             connection.sendall(request(number))
-            while not response.endswith(b"}") and (more := connection.recv(1 << 16)):
-                response += more
-            times.append(time.perf_counter() - began_at)
-            if not response.startswith(b"HTTP/1.1 200") or header not in response.lower():
-                raise RuntimeError(f"{app.name}: {response!r}")
-    return float(lab.median(times)) * 1e6
+        for connection in connections:
+            read_response(app, connection)
 
 
-def measure(framework: str, apps: list[lab.Server], rounds: int, requests: int) -> list[tuple[str, ...]]:
-    """The framework's rows of the table."""
-    def one_round(count: int) -> dict[str, float]:
-        return {app.name: latency_us(app, APPS[framework][app.name], count) for app in apps}
-
-    one_round(WARM_UP_REQUESTS)
-    results = [one_round(requests) for _ in range(rounds)]
-    added = {app.name: [result[app.name] - result["bare"] for result in results] for app in apps}
-    return [(framework, name, lab.spread([result[name] for result in results]),
-             "" if name == "bare" else lab.spread(added[name]),
-             "" if name in ("bare", "headroom") else
-             lab.spread([ours / theirs for ours, theirs in zip(added["headroom"], added[name])], ".2f"))
-            for name in added]
+def connect(stack: contextlib.ExitStack, app: App) -> list[socket.socket]:
+    return [stack.enter_context(socket.create_connection(("127.0.0.1", app.server.port), 10)) for _ in range(IN_FLIGHT)]
 
 
-def main(build: pathlib.Path, rounds: int, requests: int) -> None:
+def cpu_ns(apps: dict[str, App]) -> dict[str, int]:
+    time.sleep(SETTLE_S)
+    return {name: app.server.cpu_ns() for name, app in apps.items()}
+
+
+def one_round(apps: dict[str, App], turn: int) -> dict[str, float]:
+    """Each application's microseconds for a request. Turns go forth and back, which cancels a steady drift."""
+    order = random.sample(list(apps), len(apps))
+    with contextlib.ExitStack() as stack:
+        connections = {name: connect(stack, app) for name, app in apps.items()}
+        for name in order:
+            send(apps[name], connections[name], IN_FLIGHT)  # Accepting connections is not measured.
+        before = cpu_ns(apps)
+        for _ in range(TURNS):
+            for name in order:
+                send(apps[name], connections[name], turn)
+            order.reverse()
+        after = cpu_ns(apps)
+    return {name: (after[name] - before[name]) / (TURNS * turn) / 1000 for name in apps}
+
+
+@contextlib.contextmanager
+def without_preemption() -> Iterator[None]:
+    """Neither the client nor an application that it starts interrupts the other on waking up. So an application finds
+    a whole burst waiting, and never pays for waking another processor to take a response."""
+    os.sched_setaffinity(0, {int(lab.SERVER_CPU)})
+    os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
+    try:
+        yield
+    finally:
+        os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
+
+
+def measure(build: pathlib.Path, framework: Framework, command: list[Any], rounds: int) -> list[dict[str, float]]:
+    """Starts all processes, and returns their rounds after the warm-up."""
+    with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
+        node = keep(stack, start_node(build, pathlib.Path(folder)))
+        redis = keep(stack, start_redis(pathlib.Path(folder)))
+        environment = {"NODES": f"127.0.0.1:{node.port}", "REDIS": f"redis://127.0.0.1:{redis.port}",
+                       "PYTHONPATH": str(HERE.parent / "clients" / "python" / "src"), "OTEL_SDK_DISABLED": "true",
+                       "NODE_ENV": "production"}
+        stack.enter_context(without_preemption())
+        apps = {name: App(keep(stack, start_app(command, name, environment)), header)
+                for name, header in framework.headers.items()}
+        apps[CONTROL] = App(keep(stack, start_app(command, "headroom", environment)), OURS)
+        for _ in range(framework.warm_up_rounds):
+            one_round(apps, framework.turn)
+        return [one_round(apps, framework.turn) for _ in range(rounds)]
+
+
+def median_with_interval(values: list[float]) -> str:
+    """The interval is the sign test's at 95 %, which assumes no distribution."""
+    ordered, count = sorted(values), len(values)
+    outside = 0
+    while 40 * sum(math.comb(count, below) for below in range(outside + 2)) <= 2 ** count:  # 2.5 % on each side
+        outside += 1
+    return f"{lab.median(ordered):.2f} ({ordered[outside]:.2f} to {ordered[-1 - outside]:.2f})"
+
+
+def row(name: str, results: list[dict[str, float]]) -> tuple[str, ...]:
+    total = f"{lab.median([result[name] for result in results]):.0f}"
+    if name == "bare":
+        return name, total, "", ""
+    added = [result[name] - result["bare"] for result in results]
+    ratios = [(result["headroom"] - result["bare"]) / other for result, other in zip(results, added)]
+    return name, total, f"{lab.median(added):.0f}", "" if name == "headroom" else median_with_interval(ratios)
+
+
+def main(build: pathlib.Path, starts: int, rounds: int, frameworks: list[str]) -> None:
     commands, rows = build_apps(build), []
-    os.sched_setaffinity(0, {int(lab.CLIENT_CPU)})
-    for framework, names in APPS.items():
-        with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
-            node = keep(stack, start_node(build, pathlib.Path(folder)))
-            redis = keep(stack, start_redis(pathlib.Path(folder)))
-            environment = {"NODES": f"127.0.0.1:{node.port}", "REDIS": f"redis://127.0.0.1:{redis.port}",
-                           "PYTHONPATH": str(HERE.parent / "clients" / "python" / "src"), "OTEL_SDK_DISABLED": "true",
-                           "NODE_ENV": "production"}
-            apps = [keep(stack, start_app(commands[framework], name, environment)) for name in names]
-            rows += measure(framework, apps, rounds, requests)
+    for title in frameworks:
+        results = []
+        for _ in range(starts):  # Two processes of one program differ, as by what their compilers have optimized.
+            lab.note(f"measuring {title}")
+            results += measure(build, FRAMEWORKS[title], commands[title], rounds)
+        rows += [(title, *row(name, results)) for name in results[0]]
     print(lab.machine())
-    print(lab.table(("framework", "limiter", "median us", "added us", "Headroom's added / this"), rows))
+    print(lab.table(("framework", "limiter", "CPU us", "added us", "Headroom's added / this (95 % interval)"), rows))
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("build", type=lambda text: pathlib.Path(text).resolve())
-    parser.add_argument("--rounds", type=int, default=15)
-    parser.add_argument("--requests", type=int, default=300)
-    main(**vars(parser.parse_args()))
+    parser.add_argument("--starts", type=int, default=2)
+    parser.add_argument("--rounds", type=int, default=30, help="after each start")
+    parser.add_argument("--frameworks", nargs="+", choices=FRAMEWORKS, default=list(FRAMEWORKS))
+    arguments = parser.parse_args()
+    if arguments.starts < 1 or arguments.rounds < ROUNDS_MIN:
+        parser.error(f"a confidence interval needs at least 1 start and {ROUNDS_MIN} rounds")
+    main(**vars(arguments))
