@@ -29,9 +29,10 @@ if (framework === "express") {
       return withStore(new RedisStore({ sendCommand: (...words) => redis.call(...words) }));
     },
   };
-  express()
+  const server = express()
     .get("/items/:number", limiters[name](), (request, response) => response.json(request.params))
     .listen(Number(port), "127.0.0.1");
+  server.keepAliveTimeout = 600_000; // A connection is idle during the other applications' turns.
 } else {
   const app = fastify();
   const limiters = {
