@@ -133,17 +133,44 @@ static uint32_t remove_head(struct hr_fair_queue *queue, struct hr_fair_flow *fl
     return index;
 }
 
-uint32_t hr_fair_queue_pop(struct hr_fair_queue *queue)
+uint16_t hr_fair_queue_start_new(struct hr_fair_queue *queue, const struct hr_fair_keys *keys, uint32_t flow_max)
 {
-    uint16_t flow = take_turn(queue);
-    while (queue->flows[flow].length == 0) {
-        flow = take_turn(queue);
+    const uint16_t number = flow_of(queue, keys);
+    struct hr_fair_flow *flow = &queue->flows[number];
+    if (queue->turn_count > 0 || flow->length > 0 || flow->in_flight >= flow_max) {
+        return HR_FAIR_NO_FLOW;
     }
-    const uint32_t index = remove_head(queue, &queue->flows[flow]);
-    if (queue->flows[flow].length > 0) {
-        give_turn(queue, flow);
+    flow->in_flight++;
+    return number;
+}
+
+uint16_t hr_fair_queue_start_next(struct hr_fair_queue *queue, uint32_t flow_max, uint32_t *ret_index)
+{
+    hr_assert(flow_max > 0); /* so a flow that loses its turn has a check in flight, whose end gives it back */
+    while (queue->turn_count > 0) {
+        const uint16_t number = take_turn(queue);
+        struct hr_fair_flow *flow = &queue->flows[number];
+        if (flow->length == 0 || flow->in_flight >= flow_max) {
+            continue;
+        }
+        *ret_index = remove_head(queue, flow);
+        flow->in_flight++;
+        if (flow->length > 0) {
+            give_turn(queue, number);
+        }
+        return number;
     }
-    return index;
+    return HR_FAIR_NO_FLOW;
+}
+
+void hr_fair_queue_finish(struct hr_fair_queue *queue, uint16_t number)
+{
+    struct hr_fair_flow *flow = &queue->flows[number];
+    hr_assert(number < HR_FAIR_FLOWS && flow->in_flight > 0);
+    flow->in_flight--;
+    if (flow->length > 0 && !flow->has_turn) {
+        give_turn(queue, number);
+    }
 }
 
 uint32_t hr_fair_queue_pop_oldest(struct hr_fair_queue *queue)

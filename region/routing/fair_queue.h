@@ -5,6 +5,8 @@
  * those alone, so that one API key is one flow from however many addresses it comes, and one address whatever keys it
  * makes up.
  *
+ * The queue also counts each flow's checks in flight. A flow that has too many is passed over until one ends.
+ *
  * Entries are numbered by the caller, from 0 to entries_max - 1.
  *
  * Thread: the caller's. Pure. Memory: handed in. Every call is O(1), amortized. */
@@ -20,6 +22,7 @@
 
 #define HR_FAIR_FLOWS 1024U
 #define HR_FAIR_KEYS_MAX 4U
+#define HR_FAIR_NO_FLOW UINT16_MAX
 
 /* The hashes of a check's first few counters. */
 struct hr_fair_keys {
@@ -37,7 +40,8 @@ struct hr_fair_entry {
 struct hr_fair_flow {
     uint32_t head, tail, length;
     uint32_t arrivals; /* recent ones, whether they were queued or not */
-    bool has_turn;     /* it is in `turns`, and may have become empty there */
+    uint32_t in_flight;
+    bool has_turn; /* it is in `turns`, and may have become empty there */
 };
 
 struct hr_fair_queue {
@@ -58,7 +62,7 @@ void hr_fair_queue_init(struct hr_fair_queue *queue, uint32_t entries_max, struc
 /* Does nothing if `keys` is full. */
 void hr_fair_keys_add(struct hr_fair_keys *keys, struct hr_id128 counter);
 
-/* Call for each check that arrives while others wait. */
+/* Call for each check that arrives while many others wait or are in flight. */
 void hr_fair_queue_count_arrival(struct hr_fair_queue *queue, const struct hr_fair_keys *keys);
 
 /* True if the flow of these keys is heavy, and has at least half as many arrivals as any other. */
@@ -69,8 +73,16 @@ uint32_t hr_fair_queue_flow_length(const struct hr_fair_queue *queue, const stru
 
 void hr_fair_queue_push(struct hr_fair_queue *queue, uint32_t index, const struct hr_fair_keys *keys, hr_ns now);
 
-/* These need a queue that is not empty. pop removes the first entry of the flow whose turn it is. */
-uint32_t hr_fair_queue_pop(struct hr_fair_queue *queue);
+/* These two start a check whose flow has fewer than flow_max in flight, and return that flow, or else HR_FAIR_NO_FLOW.
+ * The first is for a new check, which may not overtake any that could start. The second removes the first entry of the
+ * flow whose turn it is. */
+uint16_t hr_fair_queue_start_new(struct hr_fair_queue *queue, const struct hr_fair_keys *keys, uint32_t flow_max);
+uint16_t hr_fair_queue_start_next(struct hr_fair_queue *queue, uint32_t flow_max, uint32_t *ret_index);
+
+/* Call once for each check that has started. */
+void hr_fair_queue_finish(struct hr_fair_queue *queue, uint16_t number);
+
+/* These need a queue that is not empty. */
 uint32_t hr_fair_queue_pop_oldest(struct hr_fair_queue *queue);
 hr_ns hr_fair_queue_oldest_at(const struct hr_fair_queue *queue);
 

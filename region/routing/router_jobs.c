@@ -125,6 +125,9 @@ void hr_job_leave_window(struct hr_router *router, struct hr_job *job)
         hr_assert(router->window.used > 0);
         router->window.used--;
         job->is_in_window = false;
+        if (job->flow != HR_FAIR_NO_FLOW) {
+            hr_fair_queue_finish(&router->queue, job->flow);
+        }
     }
 }
 

@@ -12,6 +12,13 @@
 /* The heaviest keys are refused on arrival once requests wait for this fraction of the longest wait. */
 #define SHED_PARTS 4
 
+/* So many checks may be in flight before their keys are looked at. */
+#define UNSORTED_CHECKS_MAX 32U
+
+/* The checks of one key wait for each other's holds. If they had the whole window, they would miss their deadlines, and
+ * their retries and fallbacks would take the time that other keys need. */
+#define FLOW_CHECKS_MAX HR_CALL_WINDOW_SIZE_MIN
+
 /* --- refusing --- */
 
 void hr_router_count_overload(struct hr_router *router, hr_ns now)
@@ -51,15 +58,29 @@ uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params
 
 bool hr_router_may_begin_check(const struct hr_router *router)
 {
-    return router->queue.count == 0 && hr_call_window_has_room(&router->window);
+    return router->queue.count == 0 && router->window.used < UNSORTED_CHECKS_MAX;
 }
 
-void hr_job_enter_window(struct hr_router *router, struct hr_job *job)
+void hr_job_enter_window(struct hr_router *router, struct hr_job *job, uint16_t flow)
 {
     hr_assert(job->hops == 0 && !job->is_in_window && hr_call_window_has_room(&router->window));
     job->needs_window = false;
     job->is_in_window = true;
+    job->flow = flow;
     router->window.used++;
+}
+
+bool hr_job_try_window(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys)
+{
+    if (!hr_call_window_has_room(&router->window)) {
+        return false;
+    }
+    const uint16_t flow = hr_fair_queue_start_new(&router->queue, keys, FLOW_CHECKS_MAX);
+    if (flow == HR_FAIR_NO_FLOW) {
+        return false;
+    }
+    hr_job_enter_window(router, job, flow);
+    return true;
 }
 
 /* A longer deadline is configured where the network is slow. */
@@ -122,15 +143,20 @@ void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_
 
 bool hr_router_may_begin_queued(const struct hr_router *router)
 {
-    return router->queue.count > 0 && hr_call_window_has_room(&router->window);
+    return router->queue.turn_count > 0 && hr_call_window_has_room(&router->window);
 }
 
 void hr_router_begin_queued(struct hr_router *router)
 {
     while (hr_router_may_begin_queued(router)) {
-        struct hr_job *job = &router->jobs[hr_fair_queue_pop(&router->queue)];
+        uint32_t index;
+        const uint16_t flow = hr_fair_queue_start_next(&router->queue, FLOW_CHECKS_MAX, &index);
+        if (flow == HR_FAIR_NO_FLOW) {
+            return;
+        }
+        struct hr_job *job = &router->jobs[index];
         hr_assert(job->state == HR_JOB_QUEUED);
-        hr_job_enter_window(router, job);
+        hr_job_enter_window(router, job, flow);
         hr_job_make_ready(router, job);
     }
 }
@@ -142,23 +168,47 @@ void hr_router_set_read_wait(struct hr_router *router, hr_ns wait_ns)
     router->read_wait_ns = wait_ns;
 }
 
-static bool do_requests_wait(const struct hr_router *router, hr_ns now)
+static hr_ns long_wait_ns(const struct hr_router *router)
 {
-    const hr_ns queue_wait_ns = router->queue.count > 0 ? now - hr_fair_queue_oldest_at(&router->queue) : 0;
-    return hr_max(router->read_wait_ns, queue_wait_ns) >= queued_ns_max(router) / SHED_PARTS;
+    return queued_ns_max(router) / SHED_PARTS;
+}
+
+static hr_ns queue_wait_ns(const struct hr_router *router, hr_ns now)
+{
+    return router->queue.count > 0 ? now - hr_fair_queue_oldest_at(&router->queue) : 0;
+}
+
+static bool is_queue_slow(const struct hr_router *router, hr_ns now)
+{
+    return queue_wait_ns(router, now) >= long_wait_ns(router);
+}
+
+/* True while any of the heaviest keys' checks are refused. A key that queues alone delays nobody else, and keeps its
+ * share. */
+static bool is_shedding(struct hr_router *router, hr_ns now)
+{
+    hr_ns wait_ns = router->read_wait_ns;
+    if (router->queue.turn_count > 1) {
+        wait_ns = hr_max(wait_ns, queue_wait_ns(router, now));
+    }
+    hr_heavy_share_note_wait(&router->heavy_share, wait_ns, long_wait_ns(router), now);
+    return !hr_heavy_share_is_whole(&router->heavy_share) || is_queue_slow(router, now);
 }
 
 bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
 {
     hr_fair_queue_count_arrival(&router->queue, keys);
-    return do_requests_wait(router, now) && hr_fair_queue_is_heaviest(&router->queue, keys);
+    if (!is_shedding(router, now) || !hr_fair_queue_is_heaviest(&router->queue, keys)) {
+        return false;
+    }
+    return is_queue_slow(router, now) || hr_heavy_share_refuses(&router->heavy_share);
 }
 
 /* The window does not bound what hot blocks decide, and that alone can take all of a worker's time. So the heaviest
  * keys are refused as soon as requests wait, and all keys while they wait too long to be read. */
 bool hr_router_sheds(struct hr_router *router, const struct hr_prepared *counters, hr_ns now)
 {
-    if (!do_requests_wait(router, now)) {
+    if (!is_shedding(router, now)) {
         return false;
     }
     if (router->read_wait_ns < queued_ns_max(router)) {

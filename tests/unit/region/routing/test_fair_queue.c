@@ -42,6 +42,33 @@ static void push(uint32_t index, uint64_t first, uint64_t second)
     hr_fair_queue_push(&queue, index, &keys, index);
 }
 
+/* The next entry, whose check ends at once. */
+static uint32_t pop(void)
+{
+    uint32_t index = ENTRIES;
+    hr_fair_queue_finish(&queue, hr_fair_queue_start_next(&queue, 1, &index));
+    return index;
+}
+
+static void a_flow_with_many_in_flight_waits_until_one_of_its_checks_ends(void **state)
+{
+    (void)state;
+    const struct hr_fair_keys flooder = keys_of(7, 0), honest = keys_of(8, 0);
+    uint32_t index = ENTRIES;
+    assert_int_equal(hr_fair_queue_start_new(&queue, &flooder, 2), 7);
+    assert_int_equal(hr_fair_queue_start_new(&queue, &flooder, 2), 7);
+    assert_int_equal(hr_fair_queue_start_new(&queue, &flooder, 2), HR_FAIR_NO_FLOW);
+    push(0, 7, 0);
+    assert_int_equal(hr_fair_queue_start_next(&queue, 2, &index), HR_FAIR_NO_FLOW);
+    assert_int_equal(hr_fair_queue_start_new(&queue, &honest, 2), 8);
+    assert_int_equal(hr_fair_queue_start_new(&queue, &flooder, 3), HR_FAIR_NO_FLOW); /* it would overtake */
+
+    hr_fair_queue_finish(&queue, 7);
+    assert_int_equal(hr_fair_queue_start_new(&queue, &honest, 2), HR_FAIR_NO_FLOW); /* so would this */
+    assert_int_equal(hr_fair_queue_start_next(&queue, 2, &index), 7);
+    assert_int_equal(index, 0);
+}
+
 static void flows_take_turns_and_keep_their_order(void **state)
 {
     (void)state;
@@ -51,7 +78,7 @@ static void flows_take_turns_and_keep_their_order(void **state)
         push(i, keys[i], 0);
     }
     for (uint32_t i = 0; i < 6; i++) {
-        assert_int_equal(hr_fair_queue_pop(&queue), served[i]);
+        assert_int_equal(pop(), served[i]);
     }
     assert_int_equal(queue.count, 0);
 }
@@ -67,11 +94,11 @@ static void one_key_from_many_addresses_is_one_flow(void **state)
     assert_in_range(hr_fair_queue_flow_length(&queue, &honest), 0, 1);
 
     for (uint32_t i = 0; i < 200; i++) { /* the flood's first checks have flows of their own */
-        (void)hr_fair_queue_pop(&queue);
+        (void)pop();
     }
     push(1000, 8, 9);
-    (void)hr_fair_queue_pop(&queue);
-    assert_int_equal(hr_fair_queue_pop(&queue), 1000);
+    (void)pop();
+    assert_int_equal(pop(), 1000);
 }
 
 static void arrive(const struct hr_fair_keys *keys, uint32_t count)
@@ -123,7 +150,7 @@ static void every_entry_leaves_once(void **state)
             assert_int_equal(queued_at[oldest], oldest_at);
             queued_at[oldest] = 0;
         } else if (queue.count > 0) {
-            const uint32_t next = hr_fair_queue_pop(&queue);
+            const uint32_t next = pop();
             assert_int_not_equal(queued_at[next], 0);
             queued_at[next] = 0;
         }
@@ -137,6 +164,7 @@ static void every_entry_leaves_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(a_flow_with_many_in_flight_waits_until_one_of_its_checks_ends, open_queue),
         cmocka_unit_test_setup(flows_take_turns_and_keep_their_order, open_queue),
         cmocka_unit_test_setup(one_key_from_many_addresses_is_one_flow, open_queue),
         cmocka_unit_test_setup(a_large_customer_is_the_heaviest_only_after_a_flood, open_queue),

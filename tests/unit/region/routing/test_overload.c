@@ -79,6 +79,23 @@ static void a_burst_waits_for_the_window_and_is_decided(void **state)
     sim_close(sim);
 }
 
+static void a_burst_of_one_key_leaves_most_of_the_window_to_others(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    for (uint32_t i = 0; i < 2 * WINDOW_MAX; i++) {
+        (void)sim_check(sim, 0, FLOODER, 1, false);
+    }
+    assert_int_equal(hr_router_counts(sim_router(sim, 0)).sent, 32 + 64);
+    const uint32_t check = check_as(sim, 1);
+    sim_run(sim, MS(50));
+    assert_int_equal(took(sim_request(sim, check)), MS(2));
+    for (uint32_t i = 0; i <= check; i++) {
+        assert_true(is_admitted_exactly(sim_request(sim, i)));
+    }
+    sim_close(sim);
+}
+
 static void a_flood_is_refused_in_time_and_spends_only_what_it_got(void **state)
 {
     (void)state;
@@ -214,9 +231,15 @@ static void checks_with_a_long_deadline_do_not_hold_up_the_others(void **state)
     sim_close(sim);
 }
 
+/* One key cannot take all coordinators, so these floods have several. The last request is not part of them. */
+#define FLOODERS 8U
+static const char *const requests[FLOODERS + 1] = {"user=0 ip=0", "user=1 ip=1", "user=2 ip=2",
+                                                   "user=3 ip=3", "user=4 ip=4", "user=5 ip=5",
+                                                   "user=6 ip=6", "user=7 ip=7", "user=honest ip=8"};
+
 /* Node 1 owns the counters of users, and node 2 those of addresses. So node 1 coordinates the checks that it is asked,
  * and those of node 0: together more than it has coordinators. */
-static struct sim *open_region_of_two_limits(const char *const *requests, uint32_t count)
+static struct sim *open_region_of_two_limits(void)
 {
     static const struct hr_span keys[] = {{"user", 4}, {"ip", 2}};
     const struct hr_rule rule = {.algorithm = HR_QUOTA, .unit = HR_HOUR, .capacity = CAPACITY};
@@ -224,7 +247,7 @@ static struct sim *open_region_of_two_limits(const char *const *requests, uint32
         {.name = HR_SPAN("a-user"), .key = &keys[0], .key_count = 1, .rule = rule, .durability = HR_MEMORY},
         {.name = HR_SPAN("b-address"), .key = &keys[1], .key_count = 1, .rule = rule, .durability = HR_MEMORY}};
     struct sim *sim = sim_open(1, 3, limits, COUNT(limits), quick);
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < COUNT(requests); i++) {
         sim_own(sim, sim_partition(sim, 0, requests[i]), 1);
         sim_own(sim, sim_partition(sim, 1, requests[i]), 2);
     }
@@ -235,14 +258,13 @@ static struct sim *open_region_of_two_limits(const char *const *requests, uint32
 static void other_keys_and_refunds_pass_a_flood_that_takes_all_coordinators(void **state)
 {
     (void)state;
-    static const char *const requests[] = {"user=flooder ip=1", "user=honest ip=2"};
-    struct sim *sim = open_region_of_two_limits(requests, COUNT(requests));
+    struct sim *sim = open_region_of_two_limits();
     uint32_t checks[16], refunds[16];
     for (uint32_t ms = 0; ms < COUNT(checks); ms++) {
         for (uint32_t i = 0; i < 480; i++) {
-            (void)sim_check(sim, i % 2, requests[0], 1, false);
+            (void)sim_check(sim, i % 2, requests[i / 2 % FLOODERS], 1, false);
         }
-        checks[ms] = sim_check(sim, ms % 2, requests[1], 2, false);
+        checks[ms] = sim_check(sim, ms % 2, requests[FLOODERS], 2, false);
         refunds[ms] = sim_refund(sim, ms % 2, requests[0], 1);
         sim_run(sim, MS(1));
     }
@@ -260,20 +282,20 @@ static void other_keys_and_refunds_pass_a_flood_that_takes_all_coordinators(void
 static void a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not(void **state)
 {
     (void)state;
-    static const char *const requests[] = {"user=first ip=1", "user=second ip=2"};
-    struct sim *sim = open_region_of_two_limits(requests, COUNT(requests));
-    (void)sim_check(sim, 0, requests[1], 5, false);
+    struct sim *sim = open_region_of_two_limits();
+    (void)sim_check(sim, 0, requests[FLOODERS], 5, false);
     sim_run(sim, MS(10));
     sim_set_net(sim, (struct sim_net){.delay_min = MS(8), .delay_max = MS(8)});
     for (uint32_t i = 0; i < WINDOW_MAX; i++) { /* each takes a coordinator for 16 ms */
-        (void)sim_check(sim, 1, requests[0], 1, false);
+        (void)sim_check(sim, 1, requests[i % FLOODERS], 1, false);
     }
     sim_set_net(sim, quick);
-    const uint32_t check = sim_check(sim, 0, requests[1], 1, false), refund = sim_refund(sim, 1, requests[1], 2);
+    const uint32_t check = sim_check(sim, 0, requests[FLOODERS], 1, false),
+                   refund = sim_refund(sim, 1, requests[FLOODERS], 2);
     sim_run(sim, MS(100));
     assert_true(sim_request(sim, check)->is_overload);
     assert_true(sim_request(sim, refund)->flag);
-    assert_int_equal(sim_remaining(sim, 0, requests[1]), CAPACITY - 3);
+    assert_int_equal(sim_remaining(sim, 0, requests[FLOODERS]), CAPACITY - 3);
     sim_close(sim);
 }
 
@@ -281,11 +303,10 @@ static void a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not(void
 static void a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end(void **state)
 {
     (void)state;
-    static const char *const requests[] = {"user=flooder ip=1"};
-    struct sim *sim = open_region_of_two_limits(requests, COUNT(requests));
+    struct sim *sim = open_region_of_two_limits();
     sim_set_net(sim, (struct sim_net){.delay_min = MS(5000), .delay_max = MS(5000)}); /* alive, but late */
     for (uint32_t i = 0; i < 2 * WINDOW_MAX; i++) {
-        (void)sim_check(sim, 0, requests[0], 1, false);
+        (void)sim_check(sim, 0, requests[i % FLOODERS], 1, false);
     }
     sim_run(sim, MS(35)); /* all have given up on the first owner, and half of them have a coordinator */
     sim_stall_next(sim, HR_CALL_DEFER_NS);
@@ -326,6 +347,7 @@ static void a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all(voi
     count_refusals(sim, &of_flooder, &of_others);
     assert_true(of_flooder > 300 && of_others > 30);
     sim_set_read_wait(sim, 0, 0);
+    sim_run(sim, MS(1100)); /* the flooder's share returns */
     count_refusals(sim, &of_flooder, &of_others);
     assert_true(of_flooder == 0 && of_others == 0);
     sim_close(sim);
@@ -350,6 +372,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_burst_waits_for_the_window_and_is_decided),
+        cmocka_unit_test(a_burst_of_one_key_leaves_most_of_the_window_to_others),
         cmocka_unit_test(a_flood_is_refused_in_time_and_spends_only_what_it_got),
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood),
         cmocka_unit_test(the_window_grows_again_once_answers_are_quick),
