@@ -43,6 +43,11 @@ class Case:
     workers: int
     has_ids: bool = False
     is_nginx: bool = False  # forward auth has no ids
+    has_local_limits: bool = False
+
+    def is_required(self) -> bool:
+        """Without local limits nginx is known to fail open, and its column shows by how much."""
+        return self.has_local_limits or not self.is_nginx
 
 
 CASES = (
@@ -50,8 +55,9 @@ CASES = (
     Case("rpc-ids", "RPC, ids", 1, has_ids=True),
     Case("rpc-2", "RPC, 2 workers", 2),
     Case("rpc-ids-2", "RPC, ids, 2 workers", 2, has_ids=True),
-    Case("nginx", "nginx", 1, is_nginx=True),
-    Case("nginx-2", "nginx, 2 workers", 2, is_nginx=True),
+    Case("nginx", "nginx", 1, is_nginx=True, has_local_limits=True),
+    Case("nginx-2", "nginx, 2 workers", 2, is_nginx=True, has_local_limits=True),
+    Case("nginx-plain", "nginx without local limits", 1, is_nginx=True),
 )
 NAMES = (*(case.name for case in CASES), "curve", "pipelined")
 SMOKE_NAMES = ("rpc-ids-2", "nginx", "curve", "pipelined")
@@ -166,9 +172,11 @@ class Trial:
         return capacity
 
 
-def run_round(trial: Trial, region: Region) -> Round:
+def run_round(trial: Trial, region: Region, case: Case) -> Round:
     spent = region.spend()
     capacity = trial.capacity()
+    if case.has_local_limits:
+        trial = Trial(trial.options, trial.name, region.through_nginx(trial.options.build, capacity), trial.degraded)
     flooder = dataclasses.replace(spent[0], keys=1, part=1 - trial.options.honest / FLOOD - len(spent) * SPENT_PART)
     return Round(capacity, trial.offer("many keys", FLOOD * capacity, with_spent(spent)),
                  trial.offer("one key", FLOOD * capacity, with_spent(spent, flooder)))
@@ -196,7 +204,7 @@ def run_case(options: argparse.Namespace, case: Case) -> Runs:
         if case.is_nginx and options.nginx_core < 1:
             region.slow_down(options.nginx_core)
         trial.warm_up()
-        rounds = [run_round(trial, region) for _ in range(options.rounds)]
+        rounds = [run_round(trial, region, case) for _ in range(options.rounds)]
 
         capacity, spent = statistics.median(one.capacity for one in rounds), region.spend()
         trial.offer("calm", CALM * capacity, with_spent(spent))
@@ -212,7 +220,8 @@ def flood_table(cases: dict[Case, Runs]) -> str:
 
 def misses(cases: dict[Case, Runs]) -> list[str]:
     return [f"{case.name}: {row.name}" for case, runs in cases.items() for row in ROWS
-            if not row.is_aim and (value := row.value(runs)) is not None and not row.holds(value)]
+            if case.is_required() and not row.is_aim and (value := row.value(runs)) is not None
+            and not row.holds(value)]
 
 
 def run_curve(options: argparse.Namespace) -> str:

@@ -43,6 +43,7 @@ events {{ worker_connections {connections}; }}
 http {{ access_log off; keepalive_requests 1000000000; {temporary} include {recipe}; }}
 """
 COMPETE_PERIOD_S = 0.002
+LOCAL_LIMIT_PART = 0.8  # of the capacity, as the guide to gateways advises
 
 Tally = collections.Counter[str]  # struct tally of load.c
 
@@ -215,20 +216,25 @@ class Region:
     def over_rpc(self, tools: pathlib.Path, has_ids: bool = False) -> Generator:
         return Generator(tools, self.folder, "rpc", [f"{node.host}:{node.rpc_port}" for node in self.nodes], has_ids)
 
-    def through_nginx(self, tools: pathlib.Path) -> Generator:
-        """The shipped recipe with this region's addresses, and a site that answers 204. It runs on the load's core."""
+    def through_nginx(self, tools: pathlib.Path, capacity: float | None = None) -> Generator:
+        """The shipped recipe with this region's addresses, and a site that answers 204. It runs on the load's core.
+        With a capacity, it has the guide's local limits for that."""
         root = everyday.programs.debian(tools, "nginx", ["nginx"])
+        folder = pathlib.Path(tempfile.mkdtemp(prefix="nginx-", dir=self.folder))
         port = lab.free_port()
         names = {f"10.0.0.{i + 1}:7403": self.api_of(node) for i, node in enumerate(self.nodes)}
         names |= {"listen 80": f"listen 127.0.0.1:{port} backlog={CONNECTIONS_MAX}",
-                  "127.0.0.1:7413": f"{self.servers.host}:7413", "proxy_pass http://10.0.0.9:8080;": "return 204;"}
+                  "127.0.0.1:7413": f"127.0.0.1:{lab.free_port()}", "proxy_pass http://10.0.0.9:8080;": "return 204;"}
+        if capacity is not None:
+            total_rate = round(capacity * LOCAL_LIMIT_PART)
+            names |= gateway.local_limits(max(total_rate // 10, 1), total_rate)
         temporary = " ".join(f"{name}_temp_path {name};"
                              for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-        recipe = gateway.copy_recipe("nginx.conf", self.folder, names)
-        (self.folder / "main.conf").write_text(
+        recipe = gateway.copy_recipe("nginx.conf", folder, names)
+        (folder / "main.conf").write_text(
             NGINX.format(connections=2 * CONNECTIONS_MAX, temporary=temporary, recipe=recipe))
         generator = Generator(tools, self.folder, "http", [f"127.0.0.1:{port}"])
-        argv = [root / "usr/sbin/nginx", "-p", self.folder, "-e", "nginx.log", "-c", "main.conf"]
+        argv = [root / "usr/sbin/nginx", "-p", folder, "-e", "nginx.log", "-c", "main.conf"]
         nginx = lab.Server("nginx", port, argv, lambda ask: b"RateLimit: " in ask(generator.request(Group())),
                            everyday.programs.environment(root), lab.CLIENT_CPU)
         self.stack.callback(nginx.stop)

@@ -180,6 +180,13 @@ def changes_of(diff):
     return {side(hunk, "+"): side(hunk, "-") for hunk in diff.split("@@\n")}
 
 
+def local_limits(key_rate, total_rate):
+    """The guide's change to nginx.conf for floods, with these requests a second, and bursts in proportion."""
+    diff = re.search(r"## In a flood.*?```diff\n(.*?)```", (DOCS / "guides/gateways.md").read_text(), re.DOTALL)[1]
+    numbers = {"500": key_rate, "5000": total_rate, "250": max(total_rate // 20, 1)}
+    return changes_of(re.sub(r"(?<==)\d+", lambda found: str(numbers[found[0]]), diff))
+
+
 def with_tls(name, text):
     """A recipe with the diff, if any, that the manual prints under its name."""
     manual = (DOCS / "guides/gateways.md").read_text() + (DOCS / "reference/envoy-and-redis.md").read_text()

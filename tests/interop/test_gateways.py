@@ -354,6 +354,13 @@ class Nginx(Recipe, unittest.TestCase):
             connection.sendall(b"GET  \x01 HTTP/1.1\r\n\r\n")
             self.assertEqual(connection.recv(12), b"HTTP/1.1 400")
 
+    def test_local_limits_refuse_a_flooding_key_and_no_other(self):
+        proxy, flooder = self.limiting(gateway.local_limits(key_rate=1, total_rate=1000)), new_key()
+        responses = [proxy.ask("/keyed", flooder) for _ in range(20)]
+        unchecked = {response.status for response in responses if "RateLimit" not in response.headers}
+        self.assertEqual(unchecked, {429})
+        self.assertIn("RateLimit", expect(proxy, 200, "/keyed", new_key()).headers)
+
     REDIRECTS = """
         location /keyed/files { try_files /none @app; }
         location /keyed/error { error_page 404 = /keyed/files; return 404; }
