@@ -2,7 +2,7 @@
 
     python3 bench/flood.py BUILD [--only NAME]... [--rounds N] [--seconds S] [--beside BUILD] [--publish]
 
-Prints the tables of docs/reference/benchmarks.md in under ten minutes, and each run on standard error.
+Prints the tables of docs/reference/benchmarks.md in about twenty minutes, and each load on standard error.
 docs/internals/measuring.md has the method. The exit status is 1 if a required value was missed; an aim that was missed
 is only reported. BUILD needs the targets headroomd and load, and headroom-chaos for --beside."""
 import argparse
@@ -22,6 +22,7 @@ import everyday
 import flood_chart
 import flood_lab
 import lab
+import speed_probe
 from flood_lab import Generator, Group, Region, Result
 
 DOCS = everyday.BENCH.parent / "docs"
@@ -30,7 +31,8 @@ FLOOD, TENFOLD, CALM = 3, 10, 0.2  # times the capacity
 CURVE = (0.1, 0.25, 0.5, 1, 2, 3, 5, 10)
 SPENT_PART = 0.01  # of each load is for the spent keys of each plan
 DELAY_MS = 2
-WARM_S = 1
+WARM_S, CAPACITY_S, COLD_S = 2, 1, 1
+LOADS_PER_ROUND_MAX = 5
 CRASH_AT_S, CRASH_S = 1, 6
 PIPELINED_AIM = 0.95
 SMOKE_CAPACITY = 300  # so that a smoke run is no load
@@ -64,29 +66,50 @@ SMOKE_NAMES = ("rpc-ids-2", "nginx", "curve", "pipelined")
 
 
 @dataclasses.dataclass
-class Round:
+class Flood:
+    """A load, and the capacity that was measured just before it."""
     capacity: float
-    many_keys: Result
-    one_key: Result
+    result: Result
+    is_steady: bool  # the cores kept their speed through both
+
+    def exact_part(self) -> float:
+        return self.result.exact_per_second() / self.capacity
+
+    def sent_part(self) -> float:
+        return self.result.sent_per_second() / self.capacity
+
+
+def steady(floods: Sequence[Flood]) -> list[Flood]:
+    return [one for one in floods if one.is_steady]
 
 
 @dataclasses.dataclass
 class Runs:
     """All of one case."""
-    rounds: list[Round]
-    tenfold: Result | None
+    many_keys: list[Flood]
+    one_key: list[Flood]
+    tenfold: list[Flood]
     crash: Result
 
-    def capacity(self) -> float:
-        return statistics.median(one.capacity for one in self.rounds)
-
-    def floods(self) -> list[tuple[float, Result]]:
-        """Each with the capacity of its round."""
-        return [(one.capacity, result) for one in self.rounds for result in (one.many_keys, one.one_key)]
+    def threefold(self) -> list[Flood]:
+        return self.many_keys + self.one_key
 
     def spent_admitted(self) -> int:
-        results = [*(result for _, result in self.floods()), self.tenfold, self.crash]
-        return sum(result.spent_admitted() for result in results if result is not None)
+        """In all loads, steady or not."""
+        return sum(one.result.spent_admitted() for one in self.threefold() + self.tenfold) + self.crash.spent_admitted()
+
+
+def summary(combine: Callable[[list[float]], float], floods: Sequence[Flood],
+            value: Callable[[Flood], float]) -> float | None:
+    """Of the steady loads. None: there was none."""
+    values = [value(one) for one in steady(floods)]
+    return combine(values) if values else None
+
+
+def failing_open(runs: Runs) -> float | None:
+    means = [summary(statistics.mean, floods, lambda one: one.result.failing_open())
+             for floods in (runs.many_keys, runs.one_key)]
+    return max((mean for mean in means if mean is not None), default=None)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -106,23 +129,23 @@ class Row:
 
 
 ROWS = (
-    Row("capacity, checks/s", ",.0f", Runs.capacity),
-    Row("sent ÷ capacity", ".2f", lambda runs: min(one.sent_per_second() / of for of, one in runs.floods())),
+    Row("loads measured", "d", lambda runs: len(steady(runs.threefold()))),
+    Row("loads skipped, because the host's speed changed", "d",
+        lambda runs: len(runs.threefold()) - len(steady(runs.threefold()))),
+    Row("capacity, checks/s", ",.0f",
+        lambda runs: summary(statistics.median, runs.threefold(), lambda one: one.capacity)),
+    Row("sent ÷ capacity", ".2f", lambda runs: summary(min, runs.threefold(), Flood.sent_part)),
     Row("exact decisions ÷ capacity, with many keys", ".2f",
-        lambda runs: statistics.median(one.many_keys.exact_per_second() / one.capacity for one in runs.rounds),
+        lambda runs: summary(statistics.median, runs.many_keys, Flood.exact_part),
         "at least 0.7", lambda value: value >= 0.7),
-    Row("admissions by spent limits", ",", Runs.spent_admitted, "0", lambda value: value == 0),
+    Row("admissions by spent limits, in skipped loads too", ",", Runs.spent_admitted, "0", lambda value: value == 0),
     Row("honest checks admitted, when one spent key makes the excess", ".1%",
-        lambda runs: statistics.mean(one.one_key.honest_admitted() for one in runs.rounds),
+        lambda runs: summary(statistics.mean, runs.one_key, lambda one: one.result.honest_admitted()),
         "at least 99 %", lambda value: value >= 0.99),
-    Row("answers that are late, missing, or errors on which callers fail open", ".1%",
-        lambda runs: max(statistics.mean(one.many_keys.failing_open() for one in runs.rounds),
-                         statistics.mean(one.one_key.failing_open() for one in runs.rounds)),
+    Row("answers that are late, missing, or errors on which callers fail open", ".1%", failing_open,
         "under 1 %", lambda value: value < 0.01),
-    Row("at ten times the capacity: sent ÷ capacity", ".2f",
-        lambda runs: runs.tenfold.sent_per_second() / runs.capacity() if runs.tenfold else None),
-    Row("at ten times: exact decisions ÷ capacity", ".2f",
-        lambda runs: runs.tenfold.exact_per_second() / runs.capacity() if runs.tenfold else None,
+    Row("at ten times the capacity: exact decisions ÷ capacity", ".2f",
+        lambda runs: summary(statistics.median, runs.tenfold, Flood.exact_part),
         "aim: 0.9", lambda value: value >= 0.9, is_aim=True),
     Row("a crash at a fifth of the capacity: honest checks admitted", ".1%", lambda runs: runs.crash.honest_admitted(),
         "at least 99 %", lambda value: value >= 0.99),
@@ -141,7 +164,7 @@ def report(name: str, result: Result) -> Result:
 
 
 class Trial:
-    """Loads on one subject, with a rest after each."""
+    """Loads on one subject."""
 
     def __init__(self, options: argparse.Namespace, name: str, generator: Generator,
                  degraded: Callable[[], int] = lambda: 0) -> None:
@@ -149,37 +172,58 @@ class Trial:
         self.options, self.name, self.generator, self.degraded = options, name, generator, degraded
 
     def offer(self, what: str, rate: float, groups: Sequence[Group] = (Group(),)) -> Result:
-        if not self.options.smoke and not self.options.cold:  # hot blocks are returned in each rest
-            self.generator.run(WARM_S)
         before = self.degraded()
         result = self.generator.run(self.options.seconds, round(rate), groups)
-        time.sleep(self.options.seconds / 4)
         result.hidden_degraded = self.degraded() - before
         return report(f"{self.name}, {what}", result)
 
     def warm_up(self) -> None:
-        """Counters are made, and become hot."""
+        """Counters are made, and become hot. Half a second without checks ends that."""
         if not self.options.smoke:
-            time.sleep(everyday.SETTLE_S)
-            self.generator.run(self.options.seconds)
+            self.generator.run(WARM_S)
 
-    def capacity(self) -> float:
-        capacity = self.offer("closed loop", 0).exact_per_second()
+    def capacity(self) -> tuple[float, list[float]]:
+        """With the speed that each core had meanwhile."""
+        self.warm_up()
+        began_at = time.monotonic()
+        capacity = self.generator.run(CAPACITY_S).exact_per_second()
+        speeds = [statistics.mean(probe.speeds(began_at, time.monotonic())) for probe in self.options.probes]
         if self.options.smoke:
-            return SMOKE_CAPACITY
+            return SMOKE_CAPACITY, speeds
         if capacity * CALM < 1:
             raise RuntimeError(f"{self.name} decides next to nothing, even in a closed loop")
-        return capacity
+        return capacity, speeds
+
+    def offer_at_speeds(self, speeds: Sequence[float], what: str, rate: float,
+                        groups: Sequence[Group] = (Group(),)) -> tuple[Result, bool]:
+        """Also tells whether the cores that limit the load have kept these speeds. Over RPC the client's does not."""
+        began_at = time.monotonic()
+        result = self.offer(what, rate, groups)
+        ended_at = began_at + self.options.seconds
+        probes = self.options.probes if self.generator.protocol == "http" else self.options.probes[:1]
+        is_steady = all(probe.has_kept(speed, began_at, ended_at) for probe, speed in zip(probes, speeds))
+        if not is_steady:
+            lab.note("    the host's speed changed")
+        return result, is_steady or self.options.smoke
 
 
-def run_round(trial: Trial, region: Region, case: Case) -> Round:
-    spent = region.spend()
-    capacity = trial.capacity()
-    if case.has_local_limits:
-        trial = Trial(trial.options, trial.name, region.through_nginx(trial.options.build, capacity), trial.degraded)
-    flooder = dataclasses.replace(spent[0], keys=1, part=1 - trial.options.honest / FLOOD - len(spent) * SPENT_PART)
-    return Round(capacity, trial.offer("many keys", FLOOD * capacity, with_spent(spent)),
-                 trial.offer("one key", FLOOD * capacity, with_spent(spent, flooder)))
+def run_flood(trial: Trial, region: Region, case: Case, what: str, times: float, groups: Sequence[Group]) -> Flood:
+    capacity, speeds = trial.capacity()
+    if trial.options.cold:
+        time.sleep(COLD_S)
+    with contextlib.ExitStack() as stack:
+        if case.has_local_limits:
+            generator = region.through_nginx(stack, trial.options.build, capacity)
+            trial = Trial(trial.options, trial.name, generator, trial.degraded)
+        return Flood(capacity, *trial.offer_at_speeds(speeds, f"{what} at {capacity:,.0f}", times * capacity, groups))
+
+
+def run_floods(rounds: int, run_one: Callable[[], Flood]) -> list[Flood]:
+    """Until so many were steady. Whether one counts never depends on its result."""
+    floods: list[Flood] = []
+    while len(steady(floods)) < rounds and len(floods) < rounds * LOADS_PER_ROUND_MAX:
+        floods.append(run_one())
+    return floods
 
 
 def run_crash(trial: Trial, region: Region, rate: int, spent: Sequence[Group]) -> Result:
@@ -198,19 +242,27 @@ def run_case(options: argparse.Namespace, case: Case) -> Runs:
         region = Region(stack, options.nodes, case.workers)
         region.start()
         if case.is_nginx:
-            trial = Trial(options, case.name, region.through_nginx(options.build), region.degraded)
+            trial = Trial(options, case.name, region.through_nginx(stack, options.build), region.degraded)
         else:
             trial = Trial(options, case.name, region.over_rpc(options.build, case.has_ids))
         if case.is_nginx and options.nginx_core < 1:
             region.slow_down(options.nginx_core)
         trial.warm_up()
-        rounds = [run_round(trial, region, case) for _ in range(options.rounds)]
 
-        capacity, spent = statistics.median(one.capacity for one in rounds), region.spend()
-        trial.offer("calm", CALM * capacity, with_spent(spent))
-        tenfold = None if case.is_nginx else trial.offer("ten times", TENFOLD * capacity, with_spent(spent))
+        def floods(rounds: int, what: str, times: float, has_flooder: bool = False) -> list[Flood]:
+            spent = region.spend()
+            flooder = dataclasses.replace(spent[0], keys=1, part=1 - options.honest / FLOOD - len(spent) * SPENT_PART)
+            groups = with_spent(spent, flooder) if has_flooder else with_spent(spent)
+            return run_floods(rounds, lambda: run_flood(trial, region, case, what, times, groups))
+
+        rounds = options.rounds if case.is_required() else 1
+        many_keys, one_key = floods(rounds, "many keys", FLOOD), floods(rounds, "one key", FLOOD, has_flooder=True)
+        tenfold = [] if case.is_nginx else floods(1, "ten times", TENFOLD)
+
         region.servers.settle()
-        return Runs(rounds, tenfold, run_crash(trial, region, round(CALM * capacity), spent))
+        rate, spent = CALM * statistics.median(one.capacity for one in many_keys + one_key), region.spend()
+        trial.offer("calm", rate, with_spent(spent))
+        return Runs(many_keys, one_key, tenfold, run_crash(trial, region, round(rate), spent))
 
 
 def flood_table(cases: dict[Case, Runs]) -> str:
@@ -219,9 +271,20 @@ def flood_table(cases: dict[Case, Runs]) -> str:
 
 
 def misses(cases: dict[Case, Runs]) -> list[str]:
+    """A required value that could not be measured is missed too."""
     return [f"{case.name}: {row.name}" for case, runs in cases.items() for row in ROWS
-            if case.is_required() and not row.is_aim and (value := row.value(runs)) is not None
-            and not row.holds(value)]
+            if case.is_required() and not row.is_aim and ((value := row.value(runs)) is None or not row.holds(value))]
+
+
+def curve_point(trial: Trial, speeds: Sequence[float], rate: float) -> tuple[float, Result]:
+    """The first load at these speeds, or else the last one."""
+    for _ in range(LOADS_PER_ROUND_MAX):
+        if trial.generator.protocol == "rpc":
+            trial.warm_up()
+        result, is_steady = trial.offer_at_speeds(speeds, f"{rate:,.0f} a second", rate)
+        if is_steady:
+            break
+    return rate, result
 
 
 def run_curve(options: argparse.Namespace) -> str:
@@ -231,12 +294,12 @@ def run_curve(options: argparse.Namespace) -> str:
         region.start()
         trial = Trial(options, "curve", region.over_rpc(options.build))
         trial.warm_up()
-        capacity = trial.capacity()
+        capacity, speeds = trial.capacity()
         rates = [times * capacity for times in (CURVE[-1:] if options.smoke else CURVE)]
-        ours = [(rate, trial.offer(f"{rate:,.0f} a second", rate)) for rate in rates]
+        ours = [curve_point(trial, speeds, rate) for rate in rates]
     with contextlib.ExitStack() as stack:
         trial = Trial(options, "Redis", flood_lab.start_redis(stack, options.build))
-        theirs = [(rate, trial.offer(f"{rate:,.0f} a second", rate)) for rate in rates]
+        theirs = [curve_point(trial, speeds, rate) for rate in rates]
     in_time = f"within {flood_lab.TIMEOUT_MS} ms"
     return flood_chart.picture("Exact decisions a second, on one core", "checks offered a second", [
         flood_chart.Line(f"three nodes, {in_time}", "r0", [(rate, one.exact_per_second()) for rate, one in ours]),
@@ -255,9 +318,7 @@ def pipelined_row(options: argparse.Namespace, delay_ms: int) -> tuple[str, ...]
                 region.delay(options.build / "headroom-chaos", delay_ms)
             region.start()
             trials.append(Trial(options, f"{name}, {delay_ms} ms", region.over_rpc(options.build)))
-        for trial in trials:
-            trial.warm_up()
-        pairs = [[trial.offer("pipelined", 0).exact_per_second() for trial in trials] for _ in range(options.rounds)]
+        pairs = [[trial.capacity()[0] for trial in trials] for _ in range(3 * options.rounds)]
     ratios = [ours / max(other, 1) for ours, other in pairs]
     if statistics.median(ratios) < PIPELINED_AIM:
         lab.note(f"an aim is missed: pipelined throughput, with {delay_ms} ms between nodes")
@@ -285,9 +346,9 @@ def parse() -> argparse.Namespace:
     parser.add_argument("build", type=pathlib.Path)
     parser.add_argument("--only", action="append", choices=NAMES)
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=3, help="of each load")
+    parser.add_argument("--seconds", type=float, default=2, help="of each load")
     parser.add_argument("--honest", type=float, default=0.5, help="the honest load beside one key, in capacities")
-    parser.add_argument("--nginx-core", type=float, default=0.25, help="the part of their core for nodes behind nginx")
+    parser.add_argument("--nginx-core", type=float, default=0.2, help="the part of their core for nodes behind nginx")
     parser.add_argument("--cold", action="store_true", help="begin each load on an idle region")
     parser.add_argument("--nodes", type=pathlib.Path, help="take headroomd from this folder, such as a release's")
     parser.add_argument("--beside", type=pathlib.Path, help="compare pipelined throughput with this folder's headroomd")
@@ -299,8 +360,9 @@ def parse() -> argparse.Namespace:
         parser.error("--publish needs a whole run of BUILD")
     if not (0 < options.nginx_core <= 1 and 0 < options.honest <= 1 and options.rounds > 0):
         parser.error("--nginx-core and --honest must be above 0 and at most 1, and --rounds at least 1")
-    if not 0 < options.seconds <= flood_lab.REFILL_S / 5:
-        parser.error(f"--seconds must be above 0 and at most {flood_lab.REFILL_S // 5}, or spent keys would refill")
+    load_s = WARM_S + CAPACITY_S + COLD_S + options.seconds
+    if options.seconds <= 0 or options.rounds * LOADS_PER_ROUND_MAX * load_s > flood_lab.REFILL_S:
+        parser.error("--seconds must be above 0; with so many or so long rounds, spent keys would refill")
     options.build = options.build.resolve()
     options.nodes = options.nodes or options.build
     options.chart = CHART if options.publish else options.chart or options.build / "flood.svg"
@@ -317,11 +379,7 @@ def parse() -> argparse.Namespace:
     return options
 
 
-def main() -> None:
-    options = parse()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # the servers are stopped on the way out
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    os.sched_setaffinity(0, {int(lab.CLIENT_CPU)})
+def run(options: argparse.Namespace) -> None:
     print(f"{lab.machine()}\n", flush=True)
     cases: dict[Case, Runs] = {}
     try:
@@ -340,9 +398,20 @@ def main() -> None:
         print(pipelined_table(options), flush=True)
     if options.smoke:
         silent = [case.name for case, runs in cases.items()
-                  if not all(sum(one.total(what) for _, one in runs.floods()) for what in ("admitted", "denied"))]
+                  if not all(sum(one.result.total(what) for one in runs.threefold())
+                             for what in ("admitted", "denied"))]
         sys.exit(f"no admission or no denial: {', '.join(silent)}" if silent else 0)
     sys.exit("\n  ".join(["missed:", *misses(cases)]) if misses(cases) else 0)
+
+
+def main() -> None:
+    options = parse()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # the servers are stopped on the way out
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    os.sched_setaffinity(0, {int(lab.CLIENT_CPU)})
+    with contextlib.ExitStack() as stack:
+        options.probes = [speed_probe.SpeedProbe(stack, int(cpu)) for cpu in (lab.SERVER_CPU, lab.CLIENT_CPU)]
+        run(options)
 
 
 if __name__ == "__main__":

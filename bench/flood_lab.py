@@ -216,7 +216,8 @@ class Region:
     def over_rpc(self, tools: pathlib.Path, has_ids: bool = False) -> Generator:
         return Generator(tools, self.folder, "rpc", [f"{node.host}:{node.rpc_port}" for node in self.nodes], has_ids)
 
-    def through_nginx(self, tools: pathlib.Path, capacity: float | None = None) -> Generator:
+    def through_nginx(self, stack: contextlib.ExitStack, tools: pathlib.Path,
+                      capacity: float | None = None) -> Generator:
         """The shipped recipe with this region's addresses, and a site that answers 204. It runs on the load's core.
         With a capacity, it has the guide's local limits for that."""
         root = everyday.programs.debian(tools, "nginx", ["nginx"])
@@ -237,7 +238,7 @@ class Region:
         argv = [root / "usr/sbin/nginx", "-p", folder, "-e", "nginx.log", "-c", "main.conf"]
         nginx = lab.Server("nginx", port, argv, lambda ask: b"RateLimit: " in ask(generator.request(Group())),
                            everyday.programs.environment(root), lab.CLIENT_CPU)
-        self.stack.callback(nginx.stop)
+        stack.callback(nginx.stop)
         return generator
 
     def spend(self) -> list[Group]:
