@@ -124,6 +124,7 @@ void hr_connection_settle_reading(struct hr_connection *connection)
     }
     connection->is_reading = wants;
     if (!wants) {
+        connection->backlog = (struct hr_read_backlog){0};    /* a wait under back-pressure is no sign of overload */
         (void)uv_read_stop(hr_connection_stream(connection)); /* it never fails */
         return;
     }
