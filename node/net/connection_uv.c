@@ -112,6 +112,7 @@ static void enter(struct hr_connection *connection, struct hr_now now)
     uint32_t slot = all->free_slots[--all->free_count];
     all->slots[slot] = connection;
     connection->id = ++all->serial << HR_CONNECTIONS_BITS | slot;
+    connection->next_round = all->pacing.round + 1; /* or a stream of newcomers would never let this round end */
     hr_session_init(&connection->session, &all->config.session);
     connection->session.template = all->config.template;
     all->stats.open += connection->door != HR_DOOR_OPERATOR;

@@ -123,6 +123,11 @@ static int connect_to(const struct node *node)
     return fd;
 }
 
+static void ask(int fd)
+{
+    assert_int_equal(send(fd, request, REQUEST_BYTES, 0), REQUEST_BYTES);
+}
+
 static bool take_answers(int fd)
 {
     char answers[4096];
@@ -173,10 +178,37 @@ static void back_pressure_on_one_client_is_no_wait_to_be_read(void **state)
     close_node(&node);
 }
 
+static void new_connections_do_not_keep_an_old_one_from_its_turn(void **state)
+{
+    (void)state;
+    int newcomers[100];
+    struct node node = {0};
+    open_node(&node);
+    const int old = connect_to(&node);
+    uint32_t answers = 0;
+    ask(old);
+    for (size_t i = 0; i < sizeof(newcomers) / sizeof(*newcomers); i++) {
+        newcomers[i] = connect_to(&node);
+        ask(newcomers[i]);
+        take_turn(&node);
+        if (take_answers(old)) {
+            answers++;
+            ask(old);
+        }
+    }
+    assert_in_range(answers, 5, 100);
+    for (size_t i = 0; i < sizeof(newcomers) / sizeof(*newcomers); i++) {
+        (void)close(newcomers[i]);
+    }
+    (void)close(old);
+    close_node(&node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(back_pressure_on_one_client_is_no_wait_to_be_read),
+        cmocka_unit_test(new_connections_do_not_keep_an_old_one_from_its_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
