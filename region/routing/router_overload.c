@@ -201,7 +201,8 @@ bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *k
     if (!is_shedding(router, now) || !hr_fair_queue_is_heaviest(&router->queue, keys)) {
         return false;
     }
-    return is_queue_slow(router, now) || hr_heavy_share_refuses(&router->heavy_share);
+    const bool joins_slow_line = is_queue_slow(router, now) && hr_fair_queue_flow_length(&router->queue, keys) > 0;
+    return joins_slow_line || hr_heavy_share_refuses(&router->heavy_share);
 }
 
 /* The window does not bound what hot blocks decide, and that alone can take all of a worker's time. So the heaviest

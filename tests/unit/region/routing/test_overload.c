@@ -209,18 +209,45 @@ static void a_check_many_in_a_flood_is_answered_in_time(void **state)
     sim_close(sim);
 }
 
-/* A strict cap's check waits 250 ms for a silent owner. */
-static void checks_with_a_long_deadline_do_not_hold_up_the_others(void **state)
+/* Returns the attributes of a key of that owner, and of a key of the other. */
+static void crash_an_owner(struct sim *sim, char to_dead[32], char to_living[32])
 {
-    (void)state;
-    struct sim *sim = open_region(quick);
-    char to_dead[32], to_living[32];
     for (uint32_t user = 0; user < 50; user++) {
         char attributes[32];
         (void)snprintf(attributes, sizeof(attributes), "user=%u", user);
         memcpy(sim_owner(sim, sim_partition(sim, 0, attributes)) == 2 ? to_dead : to_living, attributes, 32);
     }
     sim_crash(sim, 2);
+}
+
+static void a_busy_key_is_not_refused_for_the_line_of_another(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    char to_dead[32], to_living[32];
+    uint32_t checks[3000];
+    crash_an_owner(sim, to_dead, to_living);
+    for (uint32_t i = 0; i < COUNT(checks); i++) {
+        (void)sim_check(sim, 0, to_dead, 1, false);
+        checks[i] = sim_check(sim, 0, to_living, 1, false);
+        if (i % 10 == 9) {
+            sim_run(sim, MS(1));
+        }
+    }
+    sim_run(sim, MS(200));
+    for (uint32_t i = 0; i < COUNT(checks); i++) {
+        assert_true(is_admitted_exactly(sim_request(sim, checks[i])));
+    }
+    sim_close(sim);
+}
+
+/* A strict cap's check waits 250 ms for a silent owner. */
+static void checks_with_a_long_deadline_do_not_hold_up_the_others(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    char to_dead[32], to_living[32];
+    crash_an_owner(sim, to_dead, to_living);
     sim_set_min_deadline(sim, 0, HR_STRICT_DEADLINE_NS);
     for (uint32_t i = 0; i < WINDOW_MAX; i++) {
         (void)sim_check(sim, 0, to_dead, 1, false);
@@ -378,6 +405,7 @@ int main(void)
         cmocka_unit_test(the_window_grows_again_once_answers_are_quick),
         cmocka_unit_test(a_dead_owner_does_not_hold_up_the_others),
         cmocka_unit_test(a_check_many_in_a_flood_is_answered_in_time),
+        cmocka_unit_test(a_busy_key_is_not_refused_for_the_line_of_another),
         cmocka_unit_test(checks_with_a_long_deadline_do_not_hold_up_the_others),
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood_that_takes_all_coordinators),
         cmocka_unit_test(a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not),
