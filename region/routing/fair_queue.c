@@ -133,25 +133,29 @@ static uint32_t remove_head(struct hr_fair_queue *queue, struct hr_fair_flow *fl
     return index;
 }
 
-uint16_t hr_fair_queue_start_new(struct hr_fair_queue *queue, const struct hr_fair_keys *keys, uint32_t flow_max)
+static bool is_at_bound(const struct hr_fair_flow *flow)
+{
+    return flow->in_flight >= HR_FAIR_IN_FLIGHT_START + flow->gained_places;
+}
+
+uint16_t hr_fair_queue_start_new(struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
 {
     const uint16_t number = flow_of(queue, keys);
     struct hr_fair_flow *flow = &queue->flows[number];
-    if (queue->turn_count > 0 || flow->length > 0 || flow->in_flight >= flow_max) {
+    if (queue->turn_count > 0 || flow->length > 0 || is_at_bound(flow)) {
         return HR_FAIR_NO_FLOW;
     }
     flow->in_flight++;
     return number;
 }
 
-uint16_t hr_fair_queue_start_next(struct hr_fair_queue *queue, uint32_t flow_max, uint32_t *ret_index)
+uint16_t hr_fair_queue_start_next(struct hr_fair_queue *queue, uint32_t *ret_index)
 {
-    hr_assert(flow_max > 0); /* so a flow that loses its turn has a check in flight, whose end gives it back */
     while (queue->turn_count > 0) {
         const uint16_t number = take_turn(queue);
         struct hr_fair_flow *flow = &queue->flows[number];
-        if (flow->length == 0 || flow->in_flight >= flow_max) {
-            continue;
+        if (flow->length == 0 || is_at_bound(flow)) {
+            continue; /* the next push or finish gives it a turn again */
         }
         *ret_index = remove_head(queue, flow);
         flow->in_flight++;
@@ -163,11 +167,16 @@ uint16_t hr_fair_queue_start_next(struct hr_fair_queue *queue, uint32_t flow_max
     return HR_FAIR_NO_FLOW;
 }
 
-void hr_fair_queue_finish(struct hr_fair_queue *queue, uint16_t number)
+void hr_fair_queue_finish(struct hr_fair_queue *queue, uint16_t number, bool is_denied)
 {
     struct hr_fair_flow *flow = &queue->flows[number];
     hr_assert(number < HR_FAIR_FLOWS && flow->in_flight > 0);
     flow->in_flight--;
+    if (is_denied || flow->in_flight + flow->length == 0) {
+        flow->gained_places = 0;
+    } else if (flow->length > 0 && flow->gained_places < UINT16_MAX) {
+        flow->gained_places++;
+    }
     if (flow->length > 0 && !flow->has_turn) {
         give_turn(queue, number);
     }

@@ -5,7 +5,9 @@
  * those alone, so that one API key is one flow from however many addresses it comes, and one address whatever keys it
  * makes up.
  *
- * The queue also counts each flow's checks in flight. A flow that has too many is passed over until one ends.
+ * The queue also bounds each flow's checks in flight, because those of a spent key wait for each other's holds, and
+ * miss their deadlines if they are many. As in TCP's slow start, a flow's bound grows by one for each check that ends
+ * while others wait. A denial resets it.
  *
  * Entries are numbered by the caller, from 0 to entries_max - 1.
  *
@@ -23,6 +25,7 @@
 #define HR_FAIR_FLOWS 1024U
 #define HR_FAIR_KEYS_MAX 4U
 #define HR_FAIR_NO_FLOW UINT16_MAX
+#define HR_FAIR_IN_FLIGHT_START 64U
 
 /* The hashes of a check's first few counters. */
 struct hr_fair_keys {
@@ -41,7 +44,8 @@ struct hr_fair_flow {
     uint32_t head, tail, length;
     uint32_t arrivals; /* recent ones, whether they were queued or not */
     uint32_t in_flight;
-    bool has_turn; /* it is in `turns`, and may have become empty there */
+    uint16_t gained_places; /* beyond HR_FAIR_IN_FLIGHT_START */
+    bool has_turn;          /* it is in `turns`, and may have become empty there */
 };
 
 struct hr_fair_queue {
@@ -73,14 +77,14 @@ uint32_t hr_fair_queue_flow_length(const struct hr_fair_queue *queue, const stru
 
 void hr_fair_queue_push(struct hr_fair_queue *queue, uint32_t index, const struct hr_fair_keys *keys, hr_ns now);
 
-/* These two start a check whose flow has fewer than flow_max in flight, and return that flow, or else HR_FAIR_NO_FLOW.
+/* These two start a check whose flow is below its bound, and return that flow, or else HR_FAIR_NO_FLOW.
  * The first is for a new check, which may not overtake any that could start. The second removes the first entry of the
  * flow whose turn it is. */
-uint16_t hr_fair_queue_start_new(struct hr_fair_queue *queue, const struct hr_fair_keys *keys, uint32_t flow_max);
-uint16_t hr_fair_queue_start_next(struct hr_fair_queue *queue, uint32_t flow_max, uint32_t *ret_index);
+uint16_t hr_fair_queue_start_new(struct hr_fair_queue *queue, const struct hr_fair_keys *keys);
+uint16_t hr_fair_queue_start_next(struct hr_fair_queue *queue, uint32_t *ret_index);
 
 /* Call once for each check that has started. */
-void hr_fair_queue_finish(struct hr_fair_queue *queue, uint16_t number);
+void hr_fair_queue_finish(struct hr_fair_queue *queue, uint16_t number, bool is_denied);
 
 /* These need a queue that is not empty. */
 uint32_t hr_fair_queue_pop_oldest(struct hr_fair_queue *queue);

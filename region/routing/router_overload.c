@@ -15,10 +15,6 @@
 /* So many checks may be in flight before their keys are looked at. */
 #define UNSORTED_CHECKS_MAX 32U
 
-/* The checks of one key wait for each other's holds. If they had the whole window, they would miss their deadlines, and
- * their retries and fallbacks would take the time that other keys need. */
-#define FLOW_CHECKS_MAX HR_CALL_WINDOW_SIZE_MIN
-
 /* --- refusing --- */
 
 void hr_router_count_overload(struct hr_router *router, hr_ns now)
@@ -75,7 +71,7 @@ bool hr_job_try_window(struct hr_router *router, struct hr_job *job, const struc
     if (!hr_call_window_has_room(&router->window)) {
         return false;
     }
-    const uint16_t flow = hr_fair_queue_start_new(&router->queue, keys, FLOW_CHECKS_MAX);
+    const uint16_t flow = hr_fair_queue_start_new(&router->queue, keys);
     if (flow == HR_FAIR_NO_FLOW) {
         return false;
     }
@@ -150,7 +146,7 @@ void hr_router_begin_queued(struct hr_router *router)
 {
     while (hr_router_may_begin_queued(router)) {
         uint32_t index;
-        const uint16_t flow = hr_fair_queue_start_next(&router->queue, FLOW_CHECKS_MAX, &index);
+        const uint16_t flow = hr_fair_queue_start_next(&router->queue, &index);
         if (flow == HR_FAIR_NO_FLOW) {
             return;
         }
@@ -265,7 +261,7 @@ static void free_overdue_places(struct hr_router *router, hr_ns now)
             continue;
         }
         if (now >= leaves_window_at(router, job)) {
-            hr_job_leave_window(router, job);
+            hr_job_leave_window(router, job, false);
         } else {
             router->window_wake_at = hr_min(router->window_wake_at, leaves_window_at(router, job));
         }

@@ -160,7 +160,7 @@ void hr_job_append_out(struct hr_router *router, struct hr_job_list *list, struc
 void hr_router_wake_by(struct hr_router *router, hr_ns at);
 
 /* Frees the job's place in the window, if it has one. */
-void hr_job_leave_window(struct hr_router *router, struct hr_job *job);
+void hr_job_leave_window(struct hr_router *router, struct hr_job *job, bool is_denied);
 
 /* Sizes the window by how long the job's result has taken. */
 void hr_job_note_result(struct hr_router *router, const struct hr_job *job, hr_ns now);

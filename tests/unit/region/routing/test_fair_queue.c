@@ -46,27 +46,54 @@ static void push(uint32_t index, uint64_t first, uint64_t second)
 static uint32_t pop(void)
 {
     uint32_t index = ENTRIES;
-    hr_fair_queue_finish(&queue, hr_fair_queue_start_next(&queue, 1, &index));
+    hr_fair_queue_finish(&queue, hr_fair_queue_start_next(&queue, &index), false);
     return index;
+}
+
+static uint32_t start_all(void)
+{
+    uint32_t index, count = 0;
+    while (hr_fair_queue_start_next(&queue, &index) != HR_FAIR_NO_FLOW) {
+        count++;
+    }
+    return count;
+}
+
+static void finish(uint16_t flow, uint32_t count, bool is_denied)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        hr_fair_queue_finish(&queue, flow, is_denied);
+    }
 }
 
 static void a_flow_with_many_in_flight_waits_until_one_of_its_checks_ends(void **state)
 {
     (void)state;
     const struct hr_fair_keys flooder = keys_of(7, 0), honest = keys_of(8, 0);
-    uint32_t index = ENTRIES;
-    assert_int_equal(hr_fair_queue_start_new(&queue, &flooder, 2), 7);
-    assert_int_equal(hr_fair_queue_start_new(&queue, &flooder, 2), 7);
-    assert_int_equal(hr_fair_queue_start_new(&queue, &flooder, 2), HR_FAIR_NO_FLOW);
+    for (uint32_t i = 0; i < HR_FAIR_IN_FLIGHT_START; i++) {
+        assert_int_equal(hr_fair_queue_start_new(&queue, &flooder), 7);
+    }
+    assert_int_equal(hr_fair_queue_start_new(&queue, &flooder), HR_FAIR_NO_FLOW);
     push(0, 7, 0);
-    assert_int_equal(hr_fair_queue_start_next(&queue, 2, &index), HR_FAIR_NO_FLOW);
-    assert_int_equal(hr_fair_queue_start_new(&queue, &honest, 2), 8);
-    assert_int_equal(hr_fair_queue_start_new(&queue, &flooder, 3), HR_FAIR_NO_FLOW); /* it would overtake */
+    assert_int_equal(start_all(), 0);
+    assert_int_equal(hr_fair_queue_start_new(&queue, &honest), 8);
 
-    hr_fair_queue_finish(&queue, 7);
-    assert_int_equal(hr_fair_queue_start_new(&queue, &honest, 2), HR_FAIR_NO_FLOW); /* so would this */
-    assert_int_equal(hr_fair_queue_start_next(&queue, 2, &index), 7);
-    assert_int_equal(index, 0);
+    finish(7, 1, true);
+    assert_int_equal(hr_fair_queue_start_new(&queue, &honest), HR_FAIR_NO_FLOW); /* it would overtake */
+    assert_int_equal(start_all(), 1);
+}
+
+static void the_bound_doubles_in_each_round_trip_until_a_denial(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 1000; i++) {
+        push(i, 7, 0);
+    }
+    for (uint32_t bound = 64; bound <= 256; bound *= 2) {
+        assert_int_equal(start_all(), bound);
+        finish(7, bound, bound == 256);
+    }
+    assert_int_equal(start_all(), 64);
 }
 
 static void flows_take_turns_and_keep_their_order(void **state)
@@ -165,6 +192,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(a_flow_with_many_in_flight_waits_until_one_of_its_checks_ends, open_queue),
+        cmocka_unit_test_setup(the_bound_doubles_in_each_round_trip_until_a_denial, open_queue),
         cmocka_unit_test_setup(flows_take_turns_and_keep_their_order, open_queue),
         cmocka_unit_test_setup(one_key_from_many_addresses_is_one_flow, open_queue),
         cmocka_unit_test_setup(a_large_customer_is_the_heaviest_only_after_a_flood, open_queue),

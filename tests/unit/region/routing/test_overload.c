@@ -189,6 +189,47 @@ static void a_dead_owner_does_not_hold_up_the_others(void **state)
     sim_close(sim);
 }
 
+static void assert_none_refused(struct sim *sim)
+{
+    sim_run(sim, MS(600));
+    for (uint32_t i = 0; i < sim_request_count(sim); i++) {
+        assert_true(sim_request(sim, i)->is_answered && !sim_request(sim, i)->is_overload);
+    }
+}
+
+static void ask_for_one_key(struct sim *sim, uint32_t each_ms, uint32_t duration_ms)
+{
+    for (uint32_t i = 0; i < each_ms * duration_ms; i++) {
+        (void)sim_check(sim, 0, FLOODER, 1, false);
+        if (i % each_ms == each_ms - 1) {
+            sim_run(sim, MS(1));
+        }
+    }
+}
+
+static void a_busy_key_is_not_refused_when_its_owner_dies(void **state)
+{
+    (void)state;
+    for (uint32_t is_strict = 0; is_strict < 2; is_strict++) {
+        struct sim *sim = open_region(quick);
+        sim_crash(sim, sim_owner(sim, sim_partition(sim, 0, FLOODER)));
+        sim_set_min_deadline(sim, 0, is_strict ? HR_STRICT_DEADLINE_NS : 0);
+        ask_for_one_key(sim, is_strict ? 2 : 8, 400);
+        assert_none_refused(sim);
+        sim_close(sim);
+    }
+}
+
+/* It needs 200 checks in flight. */
+static void a_busy_key_gets_the_whole_window_while_it_is_admitted(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region((struct sim_net){.delay_min = MS(2), .delay_max = MS(2)});
+    ask_for_one_key(sim, 50, 100);
+    assert_none_refused(sim);
+    sim_close(sim);
+}
+
 static void a_check_many_in_a_flood_is_answered_in_time(void **state)
 {
     (void)state;
@@ -404,6 +445,8 @@ int main(void)
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood),
         cmocka_unit_test(the_window_grows_again_once_answers_are_quick),
         cmocka_unit_test(a_dead_owner_does_not_hold_up_the_others),
+        cmocka_unit_test(a_busy_key_is_not_refused_when_its_owner_dies),
+        cmocka_unit_test(a_busy_key_gets_the_whole_window_while_it_is_admitted),
         cmocka_unit_test(a_check_many_in_a_flood_is_answered_in_time),
         cmocka_unit_test(a_busy_key_is_not_refused_for_the_line_of_another),
         cmocka_unit_test(checks_with_a_long_deadline_do_not_hold_up_the_others),
