@@ -341,13 +341,23 @@ static void end_overdue_wait(struct hr_outbound *outbound)
     }
 }
 
+/* nng 1.5.2 may report a dial as done while it still awaits its answer: its poller can see the socket before the
+ * connect, and takes the hang-up of an unconnected socket for the result. In cleartext, nothing else delays a greeting.
+ */
+static uint64_t acknowledgement_ms(const struct hr_outbound *outbound)
+{
+    if (outbound->has_greeted) {
+        return HR_OUTBOUND_UNACKNOWLEDGED_MS;
+    }
+    return outbound->config.tls != NULL ? HR_OUTBOUND_HANDSHAKE_MS : HR_OUTBOUND_DIAL_MS;
+}
+
 /* Call for each new packet. One that follows an acknowledgement closely gets none of its own, and a peer that has sent
  * nothing but its greeting is of an earlier release. */
 static void await_acknowledgement(struct hr_outbound *outbound, uint64_t now)
 {
     if (outbound->unacknowledged_since != 0) {
-        uint64_t wait_ms = outbound->has_greeted ? HR_OUTBOUND_UNACKNOWLEDGED_MS : HR_OUTBOUND_HANDSHAKE_MS;
-        if (now - outbound->unacknowledged_since > wait_ms) {
+        if (now - outbound->unacknowledged_since > acknowledgement_ms(outbound)) {
             break_off(outbound);
         }
     } else if (outbound->received_bytes > HR_FRAME_HEAD_BYTES && now - outbound->received_at > HR_FRAME_ACK_MS) {
