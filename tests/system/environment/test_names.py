@@ -63,6 +63,7 @@ class Names(case.Case):
             cluster.until("the stale names were tried", lambda n=node: n.ask("status")["uptime_ms"] > 1000)
         self.publish("127.0.0.9")
         self.cluster.settle()
+        cluster.until("all are ready", lambda: all(node.ask("status")["ready"] for node in self.nodes))
         self.assertEqual([node.ask("check", attributes=USER)["allowed"] for node in self.nodes], [False] * 3)
 
     def assert_founds_alone(self, node):
