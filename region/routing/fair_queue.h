@@ -25,7 +25,7 @@
 #define HR_FAIR_FLOWS 1024U
 #define HR_FAIR_KEYS_MAX 4U
 #define HR_FAIR_NO_FLOW UINT16_MAX
-#define HR_FAIR_IN_FLIGHT_START 64U
+#define HR_FAIR_IN_FLIGHT_START 96U
 
 /* The hashes of a check's first few counters. */
 struct hr_fair_keys {

@@ -12,7 +12,8 @@
 /* The heaviest keys are refused on arrival once requests wait for this fraction of the longest wait. */
 #define SHED_PARTS 4
 
-/* So many checks may be in flight before their keys are looked at. */
+/* So many checks may be in flight before their keys are looked at. With a flow's first places, they are as many as the
+ * parts of a check_many that begin together. */
 #define UNSORTED_CHECKS_MAX 32U
 
 /* --- refusing --- */

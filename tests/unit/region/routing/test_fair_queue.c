@@ -89,11 +89,11 @@ static void the_bound_doubles_in_each_round_trip_until_a_denial(void **state)
     for (uint32_t i = 0; i < 1000; i++) {
         push(i, 7, 0);
     }
-    for (uint32_t bound = 64; bound <= 256; bound *= 2) {
+    for (uint32_t bound = 96; bound <= 384; bound *= 2) {
         assert_int_equal(start_all(), bound);
-        finish(7, bound, bound == 256);
+        finish(7, bound, bound == 384);
     }
-    assert_int_equal(start_all(), 64);
+    assert_int_equal(start_all(), 96);
 }
 
 static void flows_take_turns_and_keep_their_order(void **state)

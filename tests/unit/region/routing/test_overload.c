@@ -86,7 +86,7 @@ static void a_burst_of_one_key_leaves_most_of_the_window_to_others(void **state)
     for (uint32_t i = 0; i < 2 * WINDOW_MAX; i++) {
         (void)sim_check(sim, 0, FLOODER, 1, false);
     }
-    assert_int_equal(hr_router_counts(sim_router(sim, 0)).sent, 32 + 64);
+    assert_int_equal(hr_router_counts(sim_router(sim, 0)).sent, 128);
     const uint32_t check = check_as(sim, 1);
     sim_run(sim, MS(50));
     assert_int_equal(took(sim_request(sim, check)), MS(2));
