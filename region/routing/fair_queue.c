@@ -133,53 +133,17 @@ static uint32_t remove_head(struct hr_fair_queue *queue, struct hr_fair_flow *fl
     return index;
 }
 
-static bool is_at_bound(const struct hr_fair_flow *flow)
+uint32_t hr_fair_queue_pop(struct hr_fair_queue *queue)
 {
-    return flow->in_flight >= HR_FAIR_IN_FLIGHT_START + flow->gained_places;
-}
-
-uint16_t hr_fair_queue_start_new(struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
-{
-    const uint16_t number = flow_of(queue, keys);
-    struct hr_fair_flow *flow = &queue->flows[number];
-    if (queue->turn_count > 0 || flow->length > 0 || is_at_bound(flow)) {
-        return HR_FAIR_NO_FLOW;
+    uint16_t flow = take_turn(queue);
+    while (queue->flows[flow].length == 0) {
+        flow = take_turn(queue);
     }
-    flow->in_flight++;
-    return number;
-}
-
-uint16_t hr_fair_queue_start_next(struct hr_fair_queue *queue, uint32_t *ret_index)
-{
-    while (queue->turn_count > 0) {
-        const uint16_t number = take_turn(queue);
-        struct hr_fair_flow *flow = &queue->flows[number];
-        if (flow->length == 0 || is_at_bound(flow)) {
-            continue; /* the next push or finish gives it a turn again */
-        }
-        *ret_index = remove_head(queue, flow);
-        flow->in_flight++;
-        if (flow->length > 0) {
-            give_turn(queue, number);
-        }
-        return number;
+    const uint32_t index = remove_head(queue, &queue->flows[flow]);
+    if (queue->flows[flow].length > 0) {
+        give_turn(queue, flow);
     }
-    return HR_FAIR_NO_FLOW;
-}
-
-void hr_fair_queue_finish(struct hr_fair_queue *queue, uint16_t number, bool is_denied)
-{
-    struct hr_fair_flow *flow = &queue->flows[number];
-    hr_assert(number < HR_FAIR_FLOWS && flow->in_flight > 0);
-    flow->in_flight--;
-    if (is_denied || flow->in_flight + flow->length == 0) {
-        flow->gained_places = 0;
-    } else if (flow->length > 0 && flow->gained_places < UINT16_MAX) {
-        flow->gained_places++;
-    }
-    if (flow->length > 0 && !flow->has_turn) {
-        give_turn(queue, number);
-    }
+    return index;
 }
 
 uint32_t hr_fair_queue_pop_oldest(struct hr_fair_queue *queue)

@@ -5,10 +5,6 @@
  * those alone, so that one API key is one flow from however many addresses it comes, and one address whatever keys it
  * makes up.
  *
- * The queue also bounds each flow's checks in flight, because those of a spent key wait for each other's holds, and
- * miss their deadlines if they are many. As in TCP's slow start, a flow's bound grows by one for each check that ends
- * while others wait. A denial resets it.
- *
  * Entries are numbered by the caller, from 0 to entries_max - 1.
  *
  * Thread: the caller's. Pure. Memory: handed in. Every call is O(1), amortized. */
@@ -24,8 +20,6 @@
 
 #define HR_FAIR_FLOWS 1024U
 #define HR_FAIR_KEYS_MAX 4U
-#define HR_FAIR_NO_FLOW UINT16_MAX
-#define HR_FAIR_IN_FLIGHT_START 96U
 
 /* The hashes of a check's first few counters. */
 struct hr_fair_keys {
@@ -43,9 +37,7 @@ struct hr_fair_entry {
 struct hr_fair_flow {
     uint32_t head, tail, length;
     uint32_t arrivals; /* recent ones, whether they were queued or not */
-    uint32_t in_flight;
-    uint16_t gained_places; /* beyond HR_FAIR_IN_FLIGHT_START */
-    bool has_turn;          /* it is in `turns`, and may have become empty there */
+    bool has_turn;     /* it is in `turns`, and may have become empty there */
 };
 
 struct hr_fair_queue {
@@ -66,7 +58,7 @@ void hr_fair_queue_init(struct hr_fair_queue *queue, uint32_t entries_max, struc
 /* Does nothing if `keys` is full. */
 void hr_fair_keys_add(struct hr_fair_keys *keys, struct hr_id128 counter);
 
-/* Call for each check that arrives while many others wait or are in flight. */
+/* Call for each check that arrives while others wait. */
 void hr_fair_queue_count_arrival(struct hr_fair_queue *queue, const struct hr_fair_keys *keys);
 
 /* True if the flow of these keys is heavy, and has at least half as many arrivals as any other. */
@@ -77,16 +69,8 @@ uint32_t hr_fair_queue_flow_length(const struct hr_fair_queue *queue, const stru
 
 void hr_fair_queue_push(struct hr_fair_queue *queue, uint32_t index, const struct hr_fair_keys *keys, hr_ns now);
 
-/* These two start a check whose flow is below its bound, and return that flow, or else HR_FAIR_NO_FLOW.
- * The first is for a new check, which may not overtake any that could start. The second removes the first entry of the
- * flow whose turn it is. */
-uint16_t hr_fair_queue_start_new(struct hr_fair_queue *queue, const struct hr_fair_keys *keys);
-uint16_t hr_fair_queue_start_next(struct hr_fair_queue *queue, uint32_t *ret_index);
-
-/* Call once for each check that has started. */
-void hr_fair_queue_finish(struct hr_fair_queue *queue, uint16_t number, bool is_denied);
-
-/* These need a queue that is not empty. */
+/* These need a queue that is not empty. pop removes the first entry of the flow whose turn it is. */
+uint32_t hr_fair_queue_pop(struct hr_fair_queue *queue);
 uint32_t hr_fair_queue_pop_oldest(struct hr_fair_queue *queue);
 hr_ns hr_fair_queue_oldest_at(const struct hr_fair_queue *queue);
 

@@ -127,8 +127,8 @@ static struct hr_job *new_job(struct hr_router *router, const struct hr_asker *a
     return job;
 }
 
-static bool take_by_keys(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
-                         const struct hr_decoded_check *known, struct hr_now now)
+static bool queue_check(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
+                        const struct hr_decoded_check *known, struct hr_now now)
 {
     const struct hr_fair_keys keys = hr_router_fair_keys(router, asker->method, params, known, now);
     if (hr_router_sheds_keys(router, &keys, now.steady) || !hr_router_may_queue(router, &keys, params.bytes)) {
@@ -137,10 +137,6 @@ static bool take_by_keys(struct hr_router *router, const struct hr_asker *asker,
     struct hr_job *job = new_job(router, asker, params);
     if (job == NULL) {
         return false;
-    }
-    if (hr_job_try_window(router, job, &keys)) {
-        hr_job_start(router, job, known, now.steady + hr_router_wait_ns(router, known), now);
-        return true;
     }
     if (known != NULL) {
         job->known = *known;
@@ -158,14 +154,14 @@ static bool take_one(struct hr_router *router, const struct hr_asker *asker, str
         return false;
     }
     if (is_check && !hr_router_may_begin_check(router)) {
-        return take_by_keys(router, asker, params, known, now);
+        return queue_check(router, asker, params, known, now);
     }
     struct hr_job *job = new_job(router, asker, params);
     if (job == NULL) {
         return false;
     }
     if (is_check) {
-        hr_job_enter_window(router, job, HR_FAIR_NO_FLOW);
+        hr_job_enter_window(router, job);
     }
     hr_job_start(router, job, known, now.steady + hr_router_wait_ns(router, known), now);
     return true;

@@ -119,15 +119,12 @@ void hr_router_wake_by(struct hr_router *router, hr_ns at)
 
 /* --- answers --- */
 
-void hr_job_leave_window(struct hr_router *router, struct hr_job *job, bool is_denied)
+void hr_job_leave_window(struct hr_router *router, struct hr_job *job)
 {
     if (job->is_in_window) {
         hr_assert(router->window.used > 0);
         router->window.used--;
         job->is_in_window = false;
-        if (job->flow != HR_FAIR_NO_FLOW) {
-            hr_fair_queue_finish(&router->queue, job->flow, is_denied);
-        }
     }
 }
 
@@ -176,6 +173,7 @@ void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const st
 {
     static const struct hr_span no_room = {"RESOURCE_EXHAUSTED: no room for an answer", 41};
     hr_assert(job->state != HR_JOB_ANSWERED && job->state != HR_JOB_OVER);
+    hr_job_leave_window(router, job);
     job->state = HR_JOB_ANSWERED;
     job->verdict = verdict;
     hr_buffer_free(&router->buffers, &job->params);
@@ -183,10 +181,6 @@ void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const st
     if (!hr_buffer_store_pieces(&router->buffers, text, &job->answer)) {
         job->verdict = HR_VERDICT_FAULT;
         (void)hr_buffer_store(&router->buffers, no_room, &job->answer); /* freeing the params made room */
-    }
-    if (job->is_in_window) {
-        const struct hr_span answer = hr_buffer_bytes(&router->buffers, job->answer);
-        hr_job_leave_window(router, job, job->verdict == HR_VERDICT_RESULT && !hr_is_admission(answer));
     }
     if (job->hops > 0) {
         job->target = job->origin;

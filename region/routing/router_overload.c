@@ -12,10 +12,6 @@
 /* The heaviest keys are refused on arrival once requests wait for this fraction of the longest wait. */
 #define SHED_PARTS 4
 
-/* So many checks may be in flight before their keys are looked at. With a flow's first places, they are as many as the
- * parts of a check_many that begin together. */
-#define UNSORTED_CHECKS_MAX 32U
-
 /* --- refusing --- */
 
 void hr_router_count_overload(struct hr_router *router, hr_ns now)
@@ -55,29 +51,15 @@ uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params
 
 bool hr_router_may_begin_check(const struct hr_router *router)
 {
-    return router->queue.count == 0 && router->window.used < UNSORTED_CHECKS_MAX;
+    return router->queue.count == 0 && hr_call_window_has_room(&router->window);
 }
 
-void hr_job_enter_window(struct hr_router *router, struct hr_job *job, uint16_t flow)
+void hr_job_enter_window(struct hr_router *router, struct hr_job *job)
 {
     hr_assert(job->hops == 0 && !job->is_in_window && hr_call_window_has_room(&router->window));
     job->needs_window = false;
     job->is_in_window = true;
-    job->flow = flow;
     router->window.used++;
-}
-
-bool hr_job_try_window(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys)
-{
-    if (!hr_call_window_has_room(&router->window)) {
-        return false;
-    }
-    const uint16_t flow = hr_fair_queue_start_new(&router->queue, keys);
-    if (flow == HR_FAIR_NO_FLOW) {
-        return false;
-    }
-    hr_job_enter_window(router, job, flow);
-    return true;
 }
 
 /* A longer deadline is configured where the network is slow. */
@@ -140,20 +122,15 @@ void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_
 
 bool hr_router_may_begin_queued(const struct hr_router *router)
 {
-    return router->queue.turn_count > 0 && hr_call_window_has_room(&router->window);
+    return router->queue.count > 0 && hr_call_window_has_room(&router->window);
 }
 
 void hr_router_begin_queued(struct hr_router *router)
 {
     while (hr_router_may_begin_queued(router)) {
-        uint32_t index;
-        const uint16_t flow = hr_fair_queue_start_next(&router->queue, &index);
-        if (flow == HR_FAIR_NO_FLOW) {
-            return;
-        }
-        struct hr_job *job = &router->jobs[index];
+        struct hr_job *job = &router->jobs[hr_fair_queue_pop(&router->queue)];
         hr_assert(job->state == HR_JOB_QUEUED);
-        hr_job_enter_window(router, job, flow);
+        hr_job_enter_window(router, job);
         hr_job_make_ready(router, job);
     }
 }
@@ -262,7 +239,7 @@ static void free_overdue_places(struct hr_router *router, hr_ns now)
             continue;
         }
         if (now >= leaves_window_at(router, job)) {
-            hr_job_leave_window(router, job, false);
+            hr_job_leave_window(router, job);
         } else {
             router->window_wake_at = hr_min(router->window_wake_at, leaves_window_at(router, job));
         }

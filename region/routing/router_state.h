@@ -50,7 +50,6 @@ struct hr_job {
     bool is_out;
     bool needs_window; /* a part of a check_many that has not had a place in the window yet */
     bool is_in_window;
-    uint16_t flow;        /* in the window: that of the fair queue, or HR_FAIR_NO_FLOW */
     bool may_be_refused;  /* BLOCKED: for overload, at resume_at */
     bool is_coordinated;  /* LOCAL: the coordinator has it, and notes its execution */
     bool takes_compact;   /* remote: as in hr_wire_call */
@@ -160,7 +159,7 @@ void hr_job_append_out(struct hr_router *router, struct hr_job_list *list, struc
 void hr_router_wake_by(struct hr_router *router, hr_ns at);
 
 /* Frees the job's place in the window, if it has one. */
-void hr_job_leave_window(struct hr_router *router, struct hr_job *job, bool is_denied);
+void hr_job_leave_window(struct hr_router *router, struct hr_job *job);
 
 /* Sizes the window by how long the job's result has taken. */
 void hr_job_note_result(struct hr_router *router, const struct hr_job *job, hr_ns now);
@@ -189,13 +188,10 @@ void hr_job_refuse(struct hr_router *router, struct hr_job *job, hr_ns now);
 /* How many more of the clients' checks with params of this size may be accepted. */
 uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params_bytes);
 
-/* True if a new check may begin whatever its keys. It then takes its place with enter_window, and calls begin_timing
- * once it has a deadline. */
+/* True if a new check need not queue. It then takes its place with enter_window, and calls begin_timing once it has a
+ * deadline. */
 bool hr_router_may_begin_check(const struct hr_router *router);
-void hr_job_enter_window(struct hr_router *router, struct hr_job *job, uint16_t flow);
-
-/* False: the window is full, these keys have too many checks in it, or other checks come first. */
-bool hr_job_try_window(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys);
+void hr_job_enter_window(struct hr_router *router, struct hr_job *job);
 void hr_job_begin_timing(struct hr_router *router, struct hr_job *job, hr_ns now);
 
 /* Leaves out a counter that all requests share, since it does not tell a flood from the others. */
@@ -204,7 +200,7 @@ void hr_fair_keys_add_of_limit(struct hr_fair_keys *keys, const struct hr_limit 
 /* None if the limits have changed since the counters were prepared. */
 struct hr_fair_keys hr_router_fair_keys_of(const struct hr_router *router, const struct hr_prepared *counters);
 
-/* Counts the arrival of a check among many others. True: it is of the heaviest keys, and must be refused. */
+/* Counts the arrival of a check that cannot begin at once. True: it is of the heaviest keys, and must be refused. */
 bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now);
 
 bool hr_router_may_queue(const struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes);

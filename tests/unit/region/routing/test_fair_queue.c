@@ -42,60 +42,6 @@ static void push(uint32_t index, uint64_t first, uint64_t second)
     hr_fair_queue_push(&queue, index, &keys, index);
 }
 
-/* The next entry, whose check ends at once. */
-static uint32_t pop(void)
-{
-    uint32_t index = ENTRIES;
-    hr_fair_queue_finish(&queue, hr_fair_queue_start_next(&queue, &index), false);
-    return index;
-}
-
-static uint32_t start_all(void)
-{
-    uint32_t index, count = 0;
-    while (hr_fair_queue_start_next(&queue, &index) != HR_FAIR_NO_FLOW) {
-        count++;
-    }
-    return count;
-}
-
-static void finish(uint16_t flow, uint32_t count, bool is_denied)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        hr_fair_queue_finish(&queue, flow, is_denied);
-    }
-}
-
-static void a_flow_with_many_in_flight_waits_until_one_of_its_checks_ends(void **state)
-{
-    (void)state;
-    const struct hr_fair_keys flooder = keys_of(7, 0), honest = keys_of(8, 0);
-    for (uint32_t i = 0; i < HR_FAIR_IN_FLIGHT_START; i++) {
-        assert_int_equal(hr_fair_queue_start_new(&queue, &flooder), 7);
-    }
-    assert_int_equal(hr_fair_queue_start_new(&queue, &flooder), HR_FAIR_NO_FLOW);
-    push(0, 7, 0);
-    assert_int_equal(start_all(), 0);
-    assert_int_equal(hr_fair_queue_start_new(&queue, &honest), 8);
-
-    finish(7, 1, true);
-    assert_int_equal(hr_fair_queue_start_new(&queue, &honest), HR_FAIR_NO_FLOW); /* it would overtake */
-    assert_int_equal(start_all(), 1);
-}
-
-static void the_bound_doubles_in_each_round_trip_until_a_denial(void **state)
-{
-    (void)state;
-    for (uint32_t i = 0; i < 1000; i++) {
-        push(i, 7, 0);
-    }
-    for (uint32_t bound = 96; bound <= 384; bound *= 2) {
-        assert_int_equal(start_all(), bound);
-        finish(7, bound, bound == 384);
-    }
-    assert_int_equal(start_all(), 96);
-}
-
 static void flows_take_turns_and_keep_their_order(void **state)
 {
     (void)state;
@@ -105,7 +51,7 @@ static void flows_take_turns_and_keep_their_order(void **state)
         push(i, keys[i], 0);
     }
     for (uint32_t i = 0; i < 6; i++) {
-        assert_int_equal(pop(), served[i]);
+        assert_int_equal(hr_fair_queue_pop(&queue), served[i]);
     }
     assert_int_equal(queue.count, 0);
 }
@@ -121,11 +67,11 @@ static void one_key_from_many_addresses_is_one_flow(void **state)
     assert_in_range(hr_fair_queue_flow_length(&queue, &honest), 0, 1);
 
     for (uint32_t i = 0; i < 200; i++) { /* the flood's first checks have flows of their own */
-        (void)pop();
+        (void)hr_fair_queue_pop(&queue);
     }
     push(1000, 8, 9);
-    (void)pop();
-    assert_int_equal(pop(), 1000);
+    (void)hr_fair_queue_pop(&queue);
+    assert_int_equal(hr_fair_queue_pop(&queue), 1000);
 }
 
 static void arrive(const struct hr_fair_keys *keys, uint32_t count)
@@ -177,7 +123,7 @@ static void every_entry_leaves_once(void **state)
             assert_int_equal(queued_at[oldest], oldest_at);
             queued_at[oldest] = 0;
         } else if (queue.count > 0) {
-            const uint32_t next = pop();
+            const uint32_t next = hr_fair_queue_pop(&queue);
             assert_int_not_equal(queued_at[next], 0);
             queued_at[next] = 0;
         }
@@ -191,8 +137,6 @@ static void every_entry_leaves_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(a_flow_with_many_in_flight_waits_until_one_of_its_checks_ends, open_queue),
-        cmocka_unit_test_setup(the_bound_doubles_in_each_round_trip_until_a_denial, open_queue),
         cmocka_unit_test_setup(flows_take_turns_and_keep_their_order, open_queue),
         cmocka_unit_test_setup(one_key_from_many_addresses_is_one_flow, open_queue),
         cmocka_unit_test_setup(a_large_customer_is_the_heaviest_only_after_a_flood, open_queue),

@@ -79,23 +79,6 @@ static void a_burst_waits_for_the_window_and_is_decided(void **state)
     sim_close(sim);
 }
 
-static void a_burst_of_one_key_leaves_most_of_the_window_to_others(void **state)
-{
-    (void)state;
-    struct sim *sim = open_region(quick);
-    for (uint32_t i = 0; i < 2 * WINDOW_MAX; i++) {
-        (void)sim_check(sim, 0, FLOODER, 1, false);
-    }
-    assert_int_equal(hr_router_counts(sim_router(sim, 0)).sent, 128);
-    const uint32_t check = check_as(sim, 1);
-    sim_run(sim, MS(50));
-    assert_int_equal(took(sim_request(sim, check)), MS(2));
-    for (uint32_t i = 0; i <= check; i++) {
-        assert_true(is_admitted_exactly(sim_request(sim, i)));
-    }
-    sim_close(sim);
-}
-
 static void a_flood_is_refused_in_time_and_spends_only_what_it_got(void **state)
 {
     (void)state;
@@ -221,7 +204,7 @@ static void a_busy_key_is_not_refused_when_its_owner_dies(void **state)
 }
 
 /* It needs 200 checks in flight. */
-static void a_busy_key_gets_the_whole_window_while_it_is_admitted(void **state)
+static void a_busy_key_gets_the_whole_window(void **state)
 {
     (void)state;
     struct sim *sim = open_region((struct sim_net){.delay_min = MS(2), .delay_max = MS(2)});
@@ -299,7 +282,7 @@ static void checks_with_a_long_deadline_do_not_hold_up_the_others(void **state)
     sim_close(sim);
 }
 
-/* One key cannot take all coordinators, so these floods have several. The last request is not part of them. */
+/* These floods have several keys. The last request is not part of them. */
 #define FLOODERS 8U
 static const char *const requests[FLOODERS + 1] = {"user=0 ip=0", "user=1 ip=1", "user=2 ip=2",
                                                    "user=3 ip=3", "user=4 ip=4", "user=5 ip=5",
@@ -440,13 +423,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_burst_waits_for_the_window_and_is_decided),
-        cmocka_unit_test(a_burst_of_one_key_leaves_most_of_the_window_to_others),
         cmocka_unit_test(a_flood_is_refused_in_time_and_spends_only_what_it_got),
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood),
         cmocka_unit_test(the_window_grows_again_once_answers_are_quick),
         cmocka_unit_test(a_dead_owner_does_not_hold_up_the_others),
         cmocka_unit_test(a_busy_key_is_not_refused_when_its_owner_dies),
-        cmocka_unit_test(a_busy_key_gets_the_whole_window_while_it_is_admitted),
+        cmocka_unit_test(a_busy_key_gets_the_whole_window),
         cmocka_unit_test(a_check_many_in_a_flood_is_answered_in_time),
         cmocka_unit_test(a_busy_key_is_not_refused_for_the_line_of_another),
         cmocka_unit_test(checks_with_a_long_deadline_do_not_hold_up_the_others),
