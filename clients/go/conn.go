@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -172,8 +171,6 @@ func (c *conn) wake() {
 }
 
 func (c *conn) write() {
-	// A new goroutine runs next. Calls that are ready to run go first instead, so that their requests share the write.
-	runtime.Gosched()
 	for batch := c.nextBatch(); batch != nil; batch = c.nextBatch() {
 		if _, err := c.stream.Write(batch); err != nil {
 			c.end(err)
