@@ -14,6 +14,7 @@ SPENT, COST = 1000, 7
 
 class Journal(Usage):
     def region(self, limits, size=3, **options):
+        options["deadline"] = "250ms"  # on a busy machine the release takes an owner for silent within its default
         region = super().region(limits, size, **options)
         region.program = os.path.join(os.path.abspath(released("level-four")), "headroomd")
         return region
