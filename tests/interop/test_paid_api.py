@@ -83,7 +83,7 @@ class PaidApi(case.Case):
         folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
         site = test_gateways.Site(folder, region, self.upstream, changes_of(NGINX_DIFF))
         proxy = self.enterContext(nginx.start(site))
-        proxy.wait_for(200)
+        proxy.wait_for(403)
         return proxy
 
     def shell(self, command, node, **options):
@@ -119,6 +119,9 @@ class PaidApi(case.Case):
             response = proxy.ask("/v1/things", ACME)
             self.assertEqual((response.status, response.headers.get_all("Content-Type"), json.loads(response.body)),
                              (402, ["application/json"], {"error": "out_of_credits"}))
+            for keys in ["\tkey-of-acme"], ["x", "key-of-acme"], []:  # an application may take the first two for Acme's
+                headers = [*(("X-Api-Key", key) for key in keys), ("X-Org", "acme")]
+                self.assertEqual(proxy.ask("/v1/things", headers).status, 403, keys)
         self.assertEqual(len(self.upstream.request_lines), served)
 
     def test_the_guide(self):

@@ -19,3 +19,7 @@ tests:
       - {op: overrides.set, limit: paid, attributes: {org: acme}, amount: 1200}
       - {op: usage, attributes: {org: acme}, expect: {limits: {paid: {used: 1400, limit: 1200, previous: 1300}}}}
       - {attributes: {org: acme}, expect: {allowed: false}}
+
+  - name: a request without an org is refused
+    steps:
+      - {attributes: {api_key: unknown}, expect: {allowed: false, decided_by: needs-org}}

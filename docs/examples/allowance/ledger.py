@@ -13,6 +13,7 @@ import dataclasses
 import datetime
 import io
 import json
+import os
 import sqlite3
 import subprocess
 import sys
@@ -237,6 +238,8 @@ def main() -> None:
     settling.add_argument("used", type=count)
     options = parser.parse_args()
 
+    if options.command != "buy" and not os.path.exists(options.database):  # such as in a job's other working folder
+        sys.exit(f"there is no database at {os.path.abspath(options.database)}; the first `buy` creates one")
     database = sqlite3.connect(options.database, timeout=60, isolation_level=None)
     database.executescript(TABLES)
     if options.command == "buy":

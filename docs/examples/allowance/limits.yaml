@@ -1,4 +1,6 @@
 # 1,000 a month, and then credits. ledger.py sets each buyer's amount to the allowance plus the credits.
+rules:
+  - {name: needs-org, action: require_limit}  # or a request without an org would pass uncounted
 limits:
   - name: paid
     key: [org]

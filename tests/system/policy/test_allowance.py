@@ -112,6 +112,11 @@ class Allowance(case.Case):
             self.assertEqual(job.returncode, 0, output)
         self.expect(acme=1240, light=1500, new=1070, idle=1000, **{odd: 1000})
 
+    def test_a_job_without_the_database_fails(self):
+        self.start()
+        for arguments in ["close"], ["settle", "acme", name_of(0), 1]:
+            self.assertIn("there is no database at", self.ledger(*arguments, status=1))
+
     def test_each_key_is_closed_with_its_own_usage(self):
         self.start()
         orgs = ["acme", "Acme", " acme", "007", "'007", "''007", "'s-Hertogenbosch", "=1", "a;b", "org", "total"]
