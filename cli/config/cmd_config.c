@@ -59,6 +59,21 @@ static void note_refusals(struct hr_notes *notes, const struct hr_api_refusals *
     }
 }
 
+static void note_early_payments(struct hr_notes *notes, const struct hr_node_config *node,
+                                const struct hr_limits_file *file)
+{
+    for (uint32_t i = 0; node->region_count > 1 && i < file->limit_count; i++) {
+        const struct hr_limit *limit = &file->limits[i];
+        const struct hr_api_refusal *refusal = hr_api_refusals_find(&node->api.refusals, limit->name);
+        if (refusal != NULL && refusal->status == 402 && hr_limit_is_strict(limit) && limit->reserve_ppm > 0) {
+            hr_notes_add(notes,
+                         "%s can answer 402 while other regions retain a part of it; give it \"reserve: 0%%\" or "
+                         "\"cap: loose\"",
+                         refusal->name);
+        }
+    }
+}
+
 /* node: the node file that names it, or NULL. NULL: it cannot be read, or a node would refuse it. */
 static struct hr_limits_file *read_limits(const char *path, const struct hr_node_config *node, struct hr_notes *notes,
                                           struct hr_problem *ret_problem)
@@ -77,6 +92,7 @@ static struct hr_limits_file *read_limits(const char *path, const struct hr_node
     }
     if (node != NULL) {
         note_refusals(notes, &node->api.refusals, file);
+        note_early_payments(notes, node, file);
         hr_notes_add_gateways(notes, file,
                               (struct hr_gateway_doors){.has_forward_auth = node->listen.api.host[0] != '\0',
                                                         .has_envoy = node->listen.grpc.host[0] != '\0',

@@ -108,6 +108,24 @@ class ForwardAuth(NodeCase):
             self.assertIn(UNUSED, text)
             self.assertEqual(text.count("api.refusals"), 1)
 
+    def test_config_check_names_a_strict_cap_that_asks_for_payment_early(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (folder / "limits.yaml").write_text("""limits:
+  - {name: retained, quota: 1000/month, scope: global}
+  - {name: lent, quota: 1000/month, scope: global, reserve: 0%}
+  - {name: loose, quota: 1000/month, scope: global, cap: loose}
+  - {name: unpaid, quota: 1000/month, scope: global}
+""")
+        for regions, wanted in ("eu: {weight: 1}, us: {weight: 1}", ["retained"]), ("eu: {weight: 1}", []):
+            (folder / "node.yaml").write_text(f"""node: {{name: a, region: eu, data: data}}
+limits: limits.yaml
+regions: {{{regions}}}
+api: {{refusals: {{retained: &paid {{status: 402}}, lent: *paid, loose: *paid, unpaid: {{status: 429}}}}}}
+""")
+            checked = self.check_config(folder / "node.yaml")
+            self.assertEqual(checked.returncode, 0, checked.stderr)
+            self.assertEqual(re.findall(r"(\w+) can answer 402", checked.stdout), wanted)
+
     def test_config_check_refuses_another_status(self):
         text = pathlib.Path(self.node.file).read_text().replace("{status: 403}", "{status: 503}")
         line = text.splitlines().index("    hourly: {status: 503}") + 1
