@@ -165,18 +165,31 @@ static int64_t step_of(const struct hr_clocks *clocks, hr_ns now)
     return hr_clock_shows(clocks->agreed.ahead_ns, now) - hr_clock_shows(clocks->wall.ahead_ns, now);
 }
 
-/* The region's time follows its clocks, unless they have stepped and other regions have yet to confirm that. */
+/* True if a region's time may move from one of these clocks to the other without confirmation. */
+static bool are_close(int64_t a_ns, int64_t b_ns, hr_ns now)
+{
+    const int64_t apart_ns = hr_clock_shows(a_ns, now) - hr_clock_shows(b_ns, now);
+    return hr_max(apart_ns, -apart_ns) <= HR_CLOCK_STEP_NS;
+}
+
+/* If the peers already go by the time of the clocks, only this node is off, as after its machine was frozen. */
+static bool is_step_confirmed(const struct hr_clocks *clocks, int64_t common_ns, hr_ns now)
+{
+    return (common_ns != INT64_MAX && are_close(common_ns, clocks->agreed.ahead_ns, now)) ||
+           hr_remote_clocks_confirm(&clocks->remote, clocks->agreed.ahead_ns, now);
+}
+
+/* The region's time follows its clocks, unless they have stepped and that is not confirmed yet. */
 static void update_wall(struct hr_clocks *clocks, int64_t common_ns, hr_ns now)
 {
     if (!clocks->discovery->has_served && common_ns != INT64_MAX) {
         clocks->wall.ahead_ns = common_ns; /* the peers may be holding a step */
         clocks->has_time = true;
     }
-    const int64_t step_ns = step_of(clocks, now);
     const bool is_guarded =
         clocks->has_time && hr_remote_clocks_can_confirm(&clocks->remote) && !hr_defect(NO_CLOCK_HOLD);
-    const bool is_held = is_guarded && hr_max(step_ns, -step_ns) > HR_CLOCK_STEP_NS &&
-                         !hr_remote_clocks_confirm(&clocks->remote, clocks->agreed.ahead_ns, now);
+    const bool is_held = is_guarded && !are_close(clocks->agreed.ahead_ns, clocks->wall.ahead_ns, now) &&
+                         !is_step_confirmed(clocks, common_ns, now);
     if (!is_held) {
         clocks->wall.ahead_ns = clocks->agreed.ahead_ns;
     }
@@ -189,8 +202,7 @@ static void update_wall(struct hr_clocks *clocks, int64_t common_ns, hr_ns now)
 /* Without peers no majority can take a held step back, so the node's own clock does. The region's time is unchanged. */
 static void forget_undone_step(struct hr_clocks *clocks, const struct hr_clock_readings *readings, hr_ns now)
 {
-    const int64_t off_ns = hr_clock_shows(readings->least_ns[0], now) - hr_clock_shows(clocks->wall.ahead_ns, now);
-    if (readings->known == 1 && hr_max(off_ns, -off_ns) <= HR_CLOCK_STEP_NS) {
+    if (readings->known == 1 && are_close(readings->least_ns[0], clocks->wall.ahead_ns, now)) {
         clocks->agreed.ahead_ns = clocks->wall.ahead_ns;
     }
 }

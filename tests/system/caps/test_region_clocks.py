@@ -201,6 +201,10 @@ class Larger(Regions):
         self.start(size=3, has_tls=True)
         self.check_that_a_step_changes_nothing(self.step_by_rpc)
 
+    def test_a_step_of_the_real_clock_changes_nothing_with_tls(self):
+        self.start(size=3, has_tls=True)
+        self.check_that_a_step_changes_nothing(self.step_real_clock)
+
     def test_a_node_that_restarts_during_a_step_keeps_the_time_and_the_bans(self):
         self.start(size=3)
         self.assertEqual(self.spend("us", "regional", "old"), [100] * CUSTOMERS)
@@ -212,6 +216,26 @@ class Larger(Regions):
             self.world.regions["us"].settle()
             self.assertTrue(self.is_banned("before"))
         self.assertEqual(self.spend("us", "regional", "old"), [0] * CUSTOMERS)
+
+    def test_a_node_that_crashes_during_a_step_keeps_its_strict_counts(self):
+        self.start(size=3)
+        spent = [self.spend(name, "strict", "old") for name in ("us", "eu", "us", "eu")]
+        self.step_real_clock("us", 2 * STEP_S)  # the count of the last month is kept in any case
+        self.await_report(self.us, "region us have stepped")
+        peers = self.world.nodes("us")[1:]
+        self.us.kill()
+        for node in peers:  # so that it runs for a while before it learns the time
+            node.pause()
+        self.us.start()
+        time.sleep(1.5)
+        for node in peers:
+            node.resume()
+        self.world.regions["us"].settle()
+        for _ in range(3):
+            time.sleep(2)
+            spent.append(self.spend("us", "strict", "old"))
+        totals = [sum(units) for units in zip(*spent)]
+        self.assertTrue(all(0 < total <= 100 for total in totals), totals)
 
     def test_a_region_that_starts_a_month_ahead_can_be_corrected(self):
         self.start(offsets_s={"us": STEP_S + DAY_S // 2})

@@ -135,6 +135,52 @@ static void nodes_that_restart_in_turn_keep_holding_a_step(void **state)
     close_world(world);
 }
 
+#define CUSTOMERS 20
+
+/* Returns the units that all customers have got. */
+static uint64_t spend_all(struct world *world, uint32_t region)
+{
+    uint64_t units = 0;
+    for (uint32_t i = 0; i < 12 * CUSTOMERS; i++) {
+        units += spend(world, region, QUOTA, i % CUSTOMERS, 100) ? 100 : 0;
+        idle(world, 20);
+    }
+    return units;
+}
+
+static void a_node_that_awaits_the_time_ends_no_strict_count(void **state)
+{
+    (void)state;
+    struct world *world = open_on_time();
+    uint64_t units = spend_all(world, US) + spend_all(world, EU) + spend_all(world, AP);
+    assert_in_range(units, 700 * CUSTOMERS, 900 * CUSTOMERS);
+    idle(world, 20000);
+
+    const uint32_t node = US * NODES_EACH; /* the other cannot take over without it */
+    set_clocks(world, US, DAYS(32));
+    world->cluster.is_deaf[node] = true;
+    crash_briefly(world, node, true);
+    idle(world, 4000);
+    world->cluster.is_deaf[node] = false;
+    idle(world, 10000);
+    units += spend_all(world, US);
+    assert_in_range(units, 700 * CUSTOMERS, 900 * CUSTOMERS);
+    close_world(world);
+}
+
+static void a_node_whose_steady_clock_jumps_returns_to_its_regions_time(void **state)
+{
+    (void)state;
+    struct world *world = open_on_time();
+    cut(world, US, true);
+    idle(world, 4000);
+    world->cluster.nodes[US * NODES_EACH].steady_off_ns += SECONDS(60);
+    idle(world, 8000);
+    must_go_by(world, US, 0);
+    assert_int_equal(reported_s(world, US, US), 0);
+    close_world(world);
+}
+
 static void a_node_that_is_left_alone_sees_that_a_step_was_undone(void **state)
 {
     (void)state;
@@ -183,6 +229,8 @@ int main(void)
         cmocka_unit_test(a_step_is_followed_once_half_of_the_others_show_it),
         cmocka_unit_test(a_region_that_is_cut_off_holds_a_step_until_it_hears_the_others),
         cmocka_unit_test(nodes_that_restart_in_turn_keep_holding_a_step),
+        cmocka_unit_test(a_node_that_awaits_the_time_ends_no_strict_count),
+        cmocka_unit_test(a_node_whose_steady_clock_jumps_returns_to_its_regions_time),
         cmocka_unit_test(a_node_that_is_left_alone_sees_that_a_step_was_undone),
         cmocka_unit_test(a_region_that_starts_wrong_is_reported_and_can_be_corrected),
     };
