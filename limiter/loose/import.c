@@ -15,6 +15,7 @@
 #include "limiter/memory/cell_check.h"
 #include "limiter/memory/previous.h"
 #include "limiter/memory/room.h"
+#include "limiter/override/lookup.h"
 #include "limiter/persist/packing.h"
 
 /* --- finding the counter --- */
@@ -27,16 +28,28 @@ static uint16_t throttle_version(struct hr_limiter *limiter, const struct hr_usa
     return is_valid ? hr_versions_inline(&limiter->versions, &rule, limiter->inline_key, limiter->sweep.pass) : 0;
 }
 
-/* The variant that the sender's counter is under: a bucket must drain here as fast as there. */
-static uint16_t limit_version(struct hr_limiter *limiter, const struct hr_usage_rule *named)
+/* True if the bucket refills faster than these numbers for every request here, as when only this region has raised it.
+ */
+static bool is_faster_here(const struct hr_limiter *limiter, const struct hr_version *base, struct hr_id128 counter,
+                           const struct hr_rule *numbers)
 {
+    const struct hr_limit *limit = &limiter->versions.limits[base->limit];
+    const bool has_one_rate = limit->override_count == 0 && limit->amount_from.bytes == 0 && limit->penalty == NULL;
+    return hr_algorithm_is_bucket(base->rule.algorithm) && has_one_rate && hr_rule_is_slower(numbers, &base->rule) &&
+           hr_override_lookup(limiter, base, counter, limiter->now.wall) == NULL;
+}
+
+/* The variant that the sender's counter is under: a bucket must drain here at least as fast as there. */
+static uint16_t limit_version(struct hr_limiter *limiter, const struct hr_usage_report *report)
+{
+    const struct hr_usage_rule *named = &report->rule;
     struct hr_versions *versions = &limiter->versions;
     struct hr_version *version = &versions->versions[hr_versions_named(versions, named->name)];
     const struct hr_rule numbers = {.capacity = named->capacity, .rate = named->rate, .period_ns = named->period};
     hr_assert(version->is_loose);
     if (named->algorithm == HR_STRIKES) {
         version = hr_versions_strikes(versions, version, limiter->sweep.pass);
-    } else if (named->capacity != 0) {
+    } else if (named->capacity != 0 && !is_faster_here(limiter, version, report->id, &numbers)) {
         version = hr_versions_variant_or_base(versions, version, &numbers, limiter->sweep.pass);
     }
     return version == NULL ? 0 : hr_limiter_version_number(limiter, version);
@@ -48,7 +61,7 @@ static struct hr_cell *cell_for(struct hr_limiter *limiter, const struct hr_usag
 {
     hr_sweep_due(limiter, context->now);
     uint16_t number =
-        report->rule.name == 0 ? throttle_version(limiter, &report->rule) : limit_version(limiter, &report->rule);
+        report->rule.name == 0 ? throttle_version(limiter, &report->rule) : limit_version(limiter, report);
     if (number == 0) {
         return NULL;
     }

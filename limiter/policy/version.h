@@ -241,11 +241,16 @@ static inline struct hr_id128 hr_version_stored_id(const struct hr_version *vers
 
 bool hr_rule_is_same(const struct hr_rule *a, const struct hr_rule *b);
 
+static inline bool hr_rule_is_slower(const struct hr_rule *rule, const struct hr_rule *other)
+{
+    return !hr_u128_le(hr_u128_mul(other->rate, rule->period_ns), hr_u128_mul(rule->rate, other->period_ns));
+}
+
 /* True if a bucket with this debt under `old` is over the burst of `rule`, and would refill more slowly under it. */
 static inline bool hr_rule_slows_debt(const struct hr_rule *old, const struct hr_rule *rule, struct hr_u128 debt)
 {
     return hr_algorithm_is_bucket(rule->algorithm) && !hr_u128_le(debt, hr_u128_mul(rule->capacity, old->period_ns)) &&
-           !hr_u128_le(hr_u128_mul(old->rate, rule->period_ns), hr_u128_mul(rule->rate, old->period_ns));
+           hr_rule_is_slower(rule, old);
 }
 
 /* Follows the successors of `from` to the current version; 0: the limit was removed. */

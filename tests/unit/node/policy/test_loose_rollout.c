@@ -73,6 +73,20 @@ static void a_rate_that_is_lowered_in_one_region_first_leaves_no_debt(void **sta
     }
 }
 
+static void the_region_with_the_old_rate_does_not_slow_the_other(void **state)
+{
+    (void)state;
+    open_regions(regions, LIMIT("rate: 10/s"));
+    load(&regions[US], LIMIT("rate: 100/s"));
+    for (int i = 0; i < 8; i++) {
+        assert_true(take(&regions[US], "org=a", 70));
+        assert_true(take(&regions[EU], "org=a", 2));
+        exchange(regions);
+        pass(SECONDS(2));
+    }
+    close_regions();
+}
+
 static void each_region_enforces_its_own_numbers_meanwhile(void **state)
 {
     (void)state;
@@ -383,6 +397,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_rate_that_is_raised_in_one_region_first_leaves_no_debt),
         cmocka_unit_test(a_rate_that_is_lowered_in_one_region_first_leaves_no_debt),
+        cmocka_unit_test(the_region_with_the_old_rate_does_not_slow_the_other),
         cmocka_unit_test(each_region_enforces_its_own_numbers_meanwhile),
         cmocka_unit_test(the_numbers_are_sent_once_in_a_message),
         cmocka_unit_test(dropped_reports_are_asked_for_when_their_limit_comes),
