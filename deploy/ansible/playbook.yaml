@@ -3,7 +3,7 @@
 #
 #   ansible-playbook -i prod/inventory.ini playbook.yaml [--check] [--diff] [--limit REGION] [-e VARIABLE=VALUE]
 #
-#   headroom_restart_counts  true accepts that counts restart or end (default false)
+#   headroom_restart_counts  true accepts a change that may lose counts or turn limits off (default false)
 #   headroom_wait_seconds    how long a node may take to start, and its region to recover (default 300)
 #   headroom_environment     variables for the command `headroom`, such as those that a node file refers to
 #

@@ -229,12 +229,16 @@ class Playbook(install_guide.Case):
         self.put("shared/limits.yaml", good.replace("name: regional", "name: reginal"))
         self.refuses("a typo in a name", r"(?s)- regional: removed.*headroom_restart_counts=true")
         self.put("shared/limits.yaml", good)
+        settings = self.read("shared/node.yaml")
+        self.put("shared/node.yaml", "memory: {counters: 2k}\n")
+        self.refuses("a typo in a size", r"(?s)memory.counters goes from 1M to 2k.*headroom_restart_counts=true")
+        self.put("shared/node.yaml", settings)
 
     def add_an_attribute_with_a_node_down(self):
         self.put("shared/node.yaml", "api:\n  attributes: {user: X-User-Id}\n")
         self.edit("shared/limits.yaml", "limits:\n", "limits:\n  - {name: per-user, key: [user], quota: 1/year}\n")
         self.nodes["us-2"].run("systemctl stop headroomd")
-        self.refuses("a node is down", "not while one is down: us-2")
+        self.refuses("a node is down", "(?s)not while one is down: us-2.*systemctl start headroomd")
         self.nodes["us-2"].run("systemctl start headroomd")
         with self.expect(starts=NODES, reloads=NODES):
             self.play("add an attribute")

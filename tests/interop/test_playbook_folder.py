@@ -3,20 +3,26 @@
     python3 test_playbook_folder.py BUILD"""
 import contextlib
 import dataclasses
+import http.client
 import json
 import os
 import pathlib
 import random
 import shutil
+import ssl
 import subprocess
 import sys
 import tempfile
 import time
 import unittest
+from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "deploy/ansible/collections"))
-from ansible_collections.headroom.cluster.plugins.module_utils.common import Failure
-from ansible_collections.headroom.cluster.plugins.plugin_utils import folder, node_file, plan
+sys.modules["ansible.module_utils.basic"] = mock.Mock()  # this Python may lack Ansible, which only main() needs
+from ansible_collections.headroom.cluster.plugins.module_utils import region
+from ansible_collections.headroom.cluster.plugins.module_utils.common import Failure, run
+from ansible_collections.headroom.cluster.plugins.modules import node as steps
+from ansible_collections.headroom.cluster.plugins.plugin_utils import folder, node_file, plan, risks
 
 os.environ["PATH"] = f"{pathlib.Path(sys.argv[1]).resolve()}:{os.environ['PATH']}"
 MACHINES = {"eu-1": "a", "eu-2": "b", "us-1": "c"}
@@ -114,6 +120,16 @@ class Folder(Case):
         self.put("shared/tokens", pathlib.Path("prod/shared/tokens").read_text().replace("admin ", "read "))
         self.refuses("prod/nodes/eu-1/client/token is no admin token")
 
+    def test_a_certificate_needs_its_ca_which_may_be_one_of_two(self):
+        subprocess.run(["headroom", "init", "next", "eu=a"], check=True, stdout=subprocess.DEVNULL)
+        old, new = (pathlib.Path(name, "ca/ca.pem").read_text() for name in ("prod", "next"))
+        for name in "node.pem", "node.key":
+            shutil.copy(f"next/nodes/eu-1/{name}", "prod/nodes/eu-1")
+        self.refuses("not signed by cluster.tls.ca.*prod/nodes/eu-1")
+        for trusted in old + new, new:
+            self.put("nodes/eu-1/ca.pem", trusted)
+            self.check()
+
     def test_the_inventory_must_fit(self):
         self.refuses("us-1 has a folder in prod/nodes, but is not in the inventory", {"eu-1": "a", "eu-2": "b"})
         self.refuses("eu-3 is in the inventory, but has no folder", MACHINES | {"eu-3": "d"})
@@ -130,6 +146,10 @@ class Folder(Case):
 class Plan(Case):
     def setUp(self):
         super().setUp()
+        self.run_with("")
+
+    def run_with(self, settings):
+        self.put("shared/node.yaml", settings)
         before = self.check()
         self.machine = plan.Machine(version="1", package="", digests=before.digests, own_files=list(before.digests),
                                     node_file=before.node_file, has_store=True, is_ready=True, is_enabled=True,
@@ -146,15 +166,75 @@ class Plan(Case):
         self.put("nodes/eu-1/secret", "another secret of enough bytes")
         with self.assertRaisesRegex(Failure, "another secret"):
             self.plan()
-        self.assertTrue(self.plan(is_ready=False).restarts_counts)
+        self.assertTrue(self.plan(is_ready=False).risks)
 
     def test_an_empty_data_folder_restarts_counts_that_no_other_node_takes_over(self):
         self.put("shared/node.yaml", "node: {data: /var/lib/headroom/new}")
-        self.assertFalse(self.plan(has_store=False).restarts_counts)
-        self.assertTrue(self.plan(has_store=False, is_ready=False).restarts_counts)
-        self.assertFalse(self.plan(is_ready=False).restarts_counts, "the store was moved")
+        self.assertFalse(self.plan(has_store=False).risks)
+        self.assertTrue(self.plan(has_store=False, is_ready=False).risks)
+        self.assertFalse(self.plan(is_ready=False).risks, "the store was moved")
         only_node = dataclasses.replace(self.check(), peers={"eu-1": "a:7400"})
-        self.assertTrue(plan.make_plan(only_node, dataclasses.replace(self.machine, has_store=False)).restarts_counts)
+        self.assertTrue(plan.make_plan(only_node, dataclasses.replace(self.machine, has_store=False)).risks)
+
+    def test_settings_that_need_consent(self):
+        for old, new, risk in [
+            ("memory: {counters: 2M}", "memory: {counters: 2k}", "memory.counters goes from 2M to 2k"),
+            ("memory: {counters: 2M}", "", "memory.counters goes from 2M to 1M"),
+            ("", "memory: {leases: 63_999}", "memory.leases"),
+            ("", "memory: {reserved: 100k}", "memory.reserved goes from 1M"),
+            ("", "memory: {counters: '${UNSET_SIZE:-2k}'}", "memory.counters"),
+            ("memory: {counters: 2k}", "", "^$"),
+            ("memory: {counters: 1500k}", "memory: {counters: 1.5M}", "^$"),
+            ("api: {attributes: {user: X-U}}", "api: {attributes: {usr: X-U}}", "loses user"),
+            ("api: {attributes: {user: X-U}}", "", "loses user"),
+            ("", "api: {attributes: {ip: null}}", "loses ip"),
+            ("api: {attributes: {ip: null}}", "api: {attributes: {user: X-U}}", "^$"),
+        ]:
+            with self.subTest(old=old, new=new):
+                self.run_with(old)
+                self.assertEqual(self.plan().risks, [])
+                self.put("shared/node.yaml", new)
+                self.assertRegex("".join(self.plan().risks), risk)
+                self.assertEqual(self.plan(is_ready=False, has_store=False).risks, [], "it has never run")
+
+    def test_the_playbook_knows_the_default_size_of_each_pool(self):
+        reference = pathlib.Path(sys.path[0], "../../../docs/reference/node-file.md").read_text()
+        self.assertEqual(reference.count("\n| `memory.", 0, reference.index("| `storage.")), len(risks.POOL_DEFAULTS))
+        for pool, size in risks.POOL_DEFAULTS.items():
+            self.assertRegex(reference, rf"\| `memory.{pool}` \|[^|]* `{size}` \|")
+
+    def test_envoy_files_need_consent_unless_they_are_only_added(self):
+        text = "domain: a\ndescriptors: [{key: org, rate_limit: {unit: day, requests_per_unit: 1}}]\n"
+        os.mkdir("prod/shared/envoy")
+        self.put("shared/envoy/a.yaml", text)
+        self.run_with("envoy: {config: envoy/}")
+        self.put("shared/node.yaml", "")
+        self.assertIn("envoy/a.yaml", self.plan().risks[0])
+        self.put("shared/node.yaml", "envoy: {config: envoy/}")
+        self.put("shared/envoy/b.yaml", text.replace("domain: a", "domain: b"))
+        self.assertEqual(self.plan().risks, [])
+        self.put("shared/envoy/a.yaml", text.replace("org", "ogr"))
+        self.assertIn("envoy/a.yaml", self.plan().risks[0])
+        os.remove("prod/shared/envoy/a.yaml")
+        self.assertIn("envoy/a.yaml", self.plan().risks[0])
+
+    def test_another_limits_file_or_none_is_noticed(self):
+        shutil.copy("prod/shared/limits.yaml", "prod/shared/v2.yaml")
+        self.put("shared/node.yaml", "limits: v2.yaml")
+        self.assertFalse(self.plan().switches_limits)
+        self.put("shared/v2.yaml", "limits: []")
+        self.assertTrue(self.plan().switches_limits)
+        self.put("shared/node.yaml", "")
+        self.put("nodes/eu-1/node.yaml", self.machine.node_file.replace("limits: limits.yaml", ""))
+        self.assertIn("no limits file", self.plan().risks[0])
+
+    def test_another_cluster_name_is_refused_while_the_node_runs(self):
+        self.put("nodes/eu-1/node.yaml", self.machine.node_file.replace("name: headroom", ""))
+        self.assertEqual(self.plan().action, "restart")
+        self.put("shared/node.yaml", "cluster: {name: other}")
+        with self.assertRaisesRegex(Failure, "cluster.name changes from headroom to other"):
+            self.plan()
+        self.assertEqual(self.plan(is_ready=False).action, "start")
 
     def test_another_nodes_machine_is_refused(self):
         with self.assertRaisesRegex(Failure, "The machine has the node eu-2"):
@@ -216,7 +296,7 @@ except node.Failure as failure:
     def test_a_node_does_not_restart_into_limits_that_it_has_not_loaded(self):
         """An interrupted run leaves such a file behind."""
         new = self.OLD + "- {name: all, quota: 5/day}\n"
-        self.assertFalse(self.compare(new, action="restart", with_reload=["limits.yaml"])["restarts_counts"])
+        self.assertFalse(self.compare(new, action="restart", with_reload=["limits.yaml"])["risks"])
         pathlib.Path("prod/nodes/eu-1/limits.yaml").write_text(new)
         self.assertIn("has not loaded", self.compare(new, action="restart")["refusal"])
         self.assertEqual(self.compare(new)["reloads_with"], ["eu-1"])
@@ -224,7 +304,97 @@ except node.Failure as failure:
     def test_a_file_that_is_too_large_to_compare_needs_consent_only_if_it_changes(self):
         large = self.OLD + "# a comment\n" * 100_000
         self.assertEqual(self.compare(large, action="restart"), {})
-        self.assertTrue(self.compare(large, with_reload=["limits.yaml"])["restarts_counts"])
+        self.assertTrue(self.compare(large, with_reload=["limits.yaml"])["risks"])
+
+    def test_a_file_of_another_name_must_have_the_same_limits(self):
+        job = {"action": "restart", "switches_limits": True}
+        self.assertEqual(self.compare(self.OLD + "# a comment\n", **job), {"risks": []})
+        for new in self.OLD.replace("9/day", "8/day"), self.OLD + "# a comment\n" * 100_000:
+            self.assertIn("names another file", self.compare(new, **job)["refusal"])
+
+
+class Restart(unittest.TestCase):
+    """The machine's module asks three nodes on loopback. All that would touch this machine is replaced."""
+
+    NAMES = ("eu-1", "eu-2", "eu-3")
+
+    def setUp(self):
+        self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
+        self.net = "127.{}.{}".format(*random.SystemRandom().sample(range(1, 255), 2))
+        hosts = ",".join(f"{self.net}.{i}:17400" for i in (1, 2, 3))
+        subprocess.run(["headroom", "init", "prod", f"eu={hosts}", "--data", "data"], check=True,
+                       stdout=subprocess.DEVNULL)
+        small = {"node": {"workers": "1"}, "cluster": {"call_deadline": "1s"}, "memory": {"counters": "1k"}}
+        self.nodes = {}
+        for name in self.NAMES:
+            path = pathlib.Path("prod/nodes", name, "node.yaml")
+            path.write_text(node_file.dump(node_file.merge(node_file.parse(path.read_text(), name), small)))
+            path.with_name("limits.yaml").write_text("limits: [{name: q, key: [k], quota: 1/year}]")
+            self.start(name)
+        self.enterContext(mock.patch.object(region, "headroom", lambda *arguments, **_: run(
+            "headroom", *arguments, "--profile", "prod/nodes/eu-1/client")))
+        self.machine = self.enterContext(mock.patch.multiple(
+            steps, **dict.fromkeys(["replace_process", "finish", "check_files", "etc", "service"], mock.DEFAULT)))
+        self.job = steps.Job("eu-1", "eu", dict.fromkeys(self.NAMES, ""), "data", "", "", [], 60, action="restart")
+        steps.require_health(self.job, "before")
+
+    def start(self, name):
+        self.nodes[name] = subprocess.Popen(["headroomd", "--config", f"prod/nodes/{name}/node.yaml"])
+        self.addCleanup(self.nodes[name].wait)
+        self.addCleanup(self.nodes[name].kill)
+
+    def replace_process(self, job):
+        self.nodes[job.name].terminate()
+        self.nodes[job.name].wait()
+        self.start(job.name)
+
+    def spend(self, keys):
+        context = ssl.create_default_context(cafile="prod/ca/ca.pem")
+        token = pathlib.Path("prod/clients/eu/check/token").read_text().strip()
+        with contextlib.closing(http.client.HTTPSConnection(f"{self.net}.1", 17403, context=context)) as api:
+            for key in range(keys):
+                api.request("POST", "/v1/check", json.dumps({"attributes": {"k": str(key)}}),
+                            {"Authorization": f"Bearer {token}", "Content-Type": "application/json"})
+                api.getresponse().read()
+
+    def test_lack_of_room_needs_consent_and_stops_the_run_but_missing_copies_do_not(self):
+        end = time.monotonic() + 60
+        while min(map(region.ask("members", "--partitions")["partitions"]["owners"].count, range(3))) < 1200:
+            self.assertLess(time.monotonic(), end, "the partitions are not spread")
+            time.sleep(0.2)
+        self.spend(1500)
+        self.assertGreater(region.ask("status")["memory"]["copies_missing"], 0)
+        self.assertEqual(steps.validate(self.job)["findings"], {"risks": [], "obstacles": []})
+        self.spend(2300)
+        [risk] = steps.validate(self.job)["findings"]["risks"]
+        self.assertRegex(risk, "memory.counters.*add a node")
+        self.machine["replace_process"].side_effect = self.replace_process
+        with self.assertRaisesRegex(Failure, "found no room on .*eu-2, eu-3"):
+            steps.restart(self.job)
+        self.machine["finish"].assert_called_once()
+
+    def test_each_obstacle_stops_a_restart(self):
+        """The nodes' answers are edited to show one fault at a time."""
+        view, status = region.ask("members", "--partitions"), region.ask("status")
+        job = dataclasses.replace(self.job, wait_seconds=0)
+
+        def restart(kind="memory_short", standbys=(1, 2, 0), held=1, state="alive"):
+            answers = {"members": {"members": [member | {"state": state} for member in view["members"]],
+                                   "partitions": {"standbys": standbys}},
+                       "status": status | {"node": "eu-2", "problems": [{"kind": kind, "what": kind}],
+                                           "cluster": {"partitions_held": held, "left_out": 7}}}
+            with mock.patch.object(region, "ask", lambda command, *_: answers[command]):
+                steps.restart(job)
+
+        kinds = ("not_ready", "not_admitted", "stopping", "no_majority", "store_failing", "member_silent",
+                 "merge_waiting")
+        for fault, reason in [*(({"kind": kind}, kind) for kind in kinds), ({"standbys": (1, -1, 0)}, "a standby"),
+                              ({"held": 0}, "an owner"), ({"state": "left"}, "is down")]:
+            with self.subTest(fault), self.assertRaisesRegex(Failure, f"(?s)not healthy before.*{reason}"):
+                restart(**fault)
+        self.machine["replace_process"].assert_not_called()
+        restart()
+        self.machine["replace_process"].assert_called_once()
 
 
 if __name__ == "__main__":

@@ -59,15 +59,15 @@ class ActionModule(Action):
             plan = make_plan(self.wanted, machine)
             if machine.version and (plan.action or plan.reloads):
                 findings = self.follow("validate", plan)["findings"]
-                findings["limits"] = plan.limits + findings.get("limits", [])
-                findings["restarts_counts"] = plan.restarts_counts or findings.get("restarts_counts", False)
+                findings["risks"] = plan.risks + findings["risks"]
                 plan = dataclasses.replace(plan, **findings)
         except Failure as failure:
             plan = Plan(self.wanted.name, self.wanted.region, refusal=str(failure))
         return {"plan": dataclasses.asdict(plan)}
 
     def follow(self, step: str, plan: Plan) -> Result:
-        job = {key: getattr(plan, key) for key in ("action", "installs", "with_restart", "with_reload", "removed")}
+        job = {key: getattr(plan, key)
+               for key in ("action", "installs", "switches_limits", "with_restart", "with_reload", "removed")}
         try:
             if names := files_for(step, plan):
                 with tempfile.NamedTemporaryFile(prefix="headroom-") as archive:

@@ -4,7 +4,7 @@ from typing import Any
 
 from ansible.module_utils.parsing.convert_bool import boolean
 
-from ..module_utils.common import Failure
+from ..module_utils.common import COUNTS_RESTART, Failure
 from ..plugin_utils.action import Action, Result
 from ..plugin_utils.plan import Plan
 
@@ -27,7 +27,7 @@ def first_of_each_region(plans: list[Plan]) -> list[Plan]:
 
 def limits_changes(plans: list[Plan]) -> list[str]:
     """Each node reports other numbers of counters, so one speaks for its region."""
-    changing = sorted((plan for plan in plans if plan.limits), key=lambda plan: not plan.restarts_counts)
+    changing = sorted((plan for plan in plans if plan.limits), key=lambda plan: COUNTS_RESTART not in plan.risks)
     return [line for plan in first_of_each_region(changing)
             for line in (f"limits in {plan.region}:", *(f"  {one}" for one in plan.limits))]
 
@@ -37,7 +37,7 @@ def find_unsafe_restart(plans: list[Plan]) -> list[str]:
         return []
     if down := [plan.name for plan in plans if plan.is_down]:
         return [f"Nodes must restart, but not while one is down: {', '.join(down)}.",
-                f"Start it first, for example by a run with --limit {','.join(down)}, or remove it from the cluster."]
+                "Start it first, with `systemctl start headroomd` on its machine, or remove it from the cluster."]
     resuming = {plan.region for plan in plans if plan.action == "resume"}
     blocked = first_of_each_region([plan for plan in plans if plan.obstacles and plan.region not in resuming])
     return [line for plan in blocked
@@ -51,11 +51,11 @@ def find_divided_region(plans: list[Plan]) -> list[str]:
     return [f"The nodes of a region get new limits together, but this run leaves out: {', '.join(sorted(left_out))}."]
 
 
-def find_lost_counts(plans: list[Plan]) -> list[str]:
-    if not any(plan.restarts_counts for plan in plans):
+def ask_for_consent(plans: list[Plan]) -> list[str]:
+    if not (risks := grouped(plans, lambda plan: plan.risks)):
         return []
-    return [*limits_changes(plans),
-            "Counts would restart or end. Look for a misspelled name, or add -e headroom_restart_counts=true"]
+    return [*limits_changes(plans), *risks,
+            "Look for a typing mistake. To accept all of this, add -e headroom_restart_counts=true"]
 
 
 def describe(plan: Plan) -> list[str]:
@@ -65,7 +65,7 @@ def describe(plan: Plan) -> list[str]:
              (plan.removed, f"remove {', '.join(plan.removed)}"),
              (plan.action, "start" if plan.action == "start" else "restart"),
              (plan.reloads, "reload")]
-    return [text for is_needed, text in parts if is_needed]
+    return [text for is_needed, text in parts if is_needed] + plan.risks
 
 
 class ActionModule(Action):
@@ -75,7 +75,7 @@ class ActionModule(Action):
         if not reasons:
             reasons = find_unsafe_restart(plans) + find_divided_region(plans)
             if not boolean(arguments["restart_counts"]):
-                reasons += find_lost_counts(plans)
+                reasons += ask_for_consent(plans)
         if reasons:
             raise Failure("\n".join([*reasons, "No machine was changed."]))
 

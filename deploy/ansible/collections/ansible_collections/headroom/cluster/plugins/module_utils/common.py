@@ -7,6 +7,7 @@ import subprocess
 
 NODE_FILE = "node.yaml"
 PROFILE_TOKEN = "client/token"
+COUNTS_RESTART = "Counts of a limit restart or end."  # the risk that `headroom limits diff` finds
 
 
 class Failure(Exception):

@@ -9,13 +9,24 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils import etc, region, service
-from ..module_utils.common import NODE_FILE, PROFILE_TOKEN, Failure, digest, files_in, is_admin_token, read_tokens
+from ..module_utils.common import (
+    COUNTS_RESTART,
+    NODE_FILE,
+    PROFILE_TOKEN,
+    Failure,
+    digest,
+    files_in,
+    is_admin_token,
+    read_tokens,
+)
 from ..module_utils.etc import ETC, Record
 
 LOCK = "/run/headroom-playbook.lock"  # a step goes on after its run was interrupted
 SETTLE_S = 10  # for a region that is found unhealthy before anything has changed
 EXIT_COUNTS_RESTART, EXIT_UNREACHABLE = 1, 3
 DIFF_BYTES_MAX = 1_000_000  # `headroom limits diff` takes no larger file, although a node does
+SWITCH_REFUSAL = ("`limits` names another file, with other limits, which the nodes would get one at a time. Change the "
+                  "file's name in one run, and its text in another.")
 
 Result = dict[str, Any]
 
@@ -34,6 +45,7 @@ class Job:
     wait_seconds: int
     action: str = ""  # see Plan
     installs: bool = False
+    switches_limits: bool = False
     with_restart: list[str] = dataclasses.field(default_factory=list)
     with_reload: list[str] = dataclasses.field(default_factory=list)
     removed: list[str] = dataclasses.field(default_factory=list)
@@ -125,16 +137,17 @@ def compare_limits(job: Job, folder: pathlib.Path) -> Result:
     if job.action == "restart":
         require_loaded_limits(job)
     if (folder / job.limits).stat().st_size > DIFF_BYTES_MAX:
+        if job.switches_limits:
+            raise Failure(SWITCH_REFUSAL)
         if is_edited and has_store(job):
-            return {"limits": ["The file is too large to be compared. Move long lists into files of their own."],
-                    "restarts_counts": True}
+            return {"risks": ["The limits file is too large to be compared. Move long lists into files of their own."]}
         return {}
     peers = ("--node", ",".join(job.peers.values())) if is_stopped else ()
     profile_in = ETC if (ETC / "client").exists() else folder
     done = region.headroom("limits", "diff", folder / job.limits, *peers, "--json", etc=profile_in)
     if done.returncode == EXIT_UNREACHABLE and is_stopped:
         if is_edited and has_store(job):
-            return {"limits": ["No node of the region runs that could compare the limits."], "restarts_counts": True}
+            return {"risks": ["No node of the region runs that could compare the limits."]}
         return {}
     if not done.stdout:
         raise Failure(done.stderr.strip().replace(f"{folder}/", ""))
@@ -142,8 +155,10 @@ def compare_limits(job: Job, folder: pathlib.Path) -> Result:
     if answer["refused"]:
         raise Failure(f"The node would refuse the limits: {answer['refused']}")
 
-    findings: Result = {"restarts_counts": done.returncode == EXIT_COUNTS_RESTART}
+    findings: Result = {"risks": [COUNTS_RESTART] if done.returncode == EXIT_COUNTS_RESTART else []}
     has_changes = answer["changes"] or answer["sections"]
+    if has_changes and job.switches_limits:
+        raise Failure(SWITCH_REFUSAL)
     if has_changes or is_edited:
         text = region.headroom("limits", "diff", folder / job.limits, *peers, etc=profile_in).stdout
         findings["limits"] = [hide_conditions(line) for line in text.splitlines()[:-1]]  # the last one sums up
@@ -154,8 +169,14 @@ def compare_limits(job: Job, folder: pathlib.Path) -> Result:
     return findings
 
 
+def find_lack_of_room(job: Job) -> list[str]:
+    return [f"A restart loses counts, because memory.{pool} of the other nodes has no room for them. First add a node, "
+            "in a run without this change. See docs/operate/runbook/memory.md."
+            for pool in region.find_short_pools(job.region, job.name)]
+
+
 def validate(job: Job) -> Result:
-    findings: Result = {}
+    findings: Result = {"risks": []}
     with etc.draft(job.archive, job.with_restart + job.with_reload, job.removed) as folder:
         if not job.installs:  # else only the new release can judge the files, and it does so before the restart
             check_files(folder)
@@ -167,6 +188,8 @@ def validate(job: Job) -> Result:
             findings |= compare_limits(job, folder)
     if job.action == "restart":
         findings["obstacles"] = region.wait_for_health(job.region, list(job.peers), SETTLE_S)
+        if not findings["obstacles"]:
+            findings["risks"] += find_lack_of_room(job)
     return {"findings": findings}
 
 
@@ -208,9 +231,15 @@ def require_health(job: Job, when: str) -> None:
         raise Failure("\n".join([f"The region {job.region} is not healthy {when} this restart:", *obstacles]))
 
 
-def restart(job: Job) -> Result:
-    if job.action != "resume":
-        require_health(job, "before")
+def require_nothing_left_out(job: Job, before: dict[str, int]) -> None:
+    before = before | {job.name: 0}  # it counts from its start
+    after = region.count_left_out(job.region)
+    if full := [name for name in sorted(after) if after[name] > before.get(name, 0)]:
+        raise Failure(f"The node has restarted, but counters found no room on {', '.join(full)}, so counts may be "
+                      "lost. See docs/operate/runbook/memory.md. Another run goes on with the next node.")
+
+
+def replace_process(job: Job) -> None:
     install(job)
     check_restart(job)
     write(job, job.with_restart, [])
@@ -219,9 +248,19 @@ def restart(job: Job) -> Result:
     record.save()
     service.systemctl("restart", "--no-block")
     service.wait_until_ready(job.wait_seconds)
-    if job.action != "resume":  # else the next restart waits, and other stopped nodes may start later in this run
+
+
+def restart(job: Job) -> Result:
+    if job.action == "resume":  # the next restart waits for health; other stopped nodes may start later in this run
+        replace_process(job)
+        finish(job)
+    else:
+        require_health(job, "before")
+        left_out = region.count_left_out(job.region)
+        replace_process(job)
         require_health(job, "after")
-    finish(job)
+        finish(job)
+        require_nothing_left_out(job, left_out)
     return {"changed": True}
 
 

@@ -6,5 +6,5 @@ description: Runs on the workstation. It fails if the change is unsafe, and othe
 options:
   plans: {type: list, elements: dict, required: true, description: The plan of each node in the run.}
   notes: {type: list, elements: str, required: true, description: Notes to print with a change.}
-  restart_counts: {type: bool, required: true, description: Whether counts may restart or end.}
+  restart_counts: {type: bool, required: true, description: Whether the risks to counts and limits are accepted.}
 """

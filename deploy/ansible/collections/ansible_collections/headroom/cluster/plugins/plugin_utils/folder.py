@@ -101,7 +101,11 @@ class Folder:
                          for file in (node_file.path(node.settings, "auth.tokens_file"), PROFILE_TOKEN))
         if tokens and token and not is_admin_token(token, tokens):
             raise Failure(f"{token} is no admin token of {tokens}. The playbook needs it to ask the nodes.")
-        return list(answer.get("notes", []))
+        notes: list[str] = answer.get("notes", [])
+        for note in notes:
+            if note.startswith("cluster.tls.certificate "):  # a node would start with it, but no other would trust it
+                raise Failure(f"{note} ({where})")
+        return notes
 
     def package(self) -> tuple[str, str]:
         """Its path and version, which are empty if the folder has none."""

@@ -3,7 +3,7 @@ import dataclasses
 from typing import Literal
 
 from ..module_utils.common import NODE_FILE, PROFILE_TOKEN, Failure
-from . import node_file
+from . import node_file, risks
 from .node_file import Settings
 
 
@@ -50,6 +50,7 @@ class Plan:
     is_down: bool = False  # it has run before, and is to be started
     installs: bool = False
     reloads: bool = False
+    switches_limits: bool = False  # it restarts with a limits file of another name and another text
     with_restart: list[str] = dataclasses.field(default_factory=list)  # files that are written before a restart,
     with_reload: list[str] = dataclasses.field(default_factory=list)  # and the others that change
     removed: list[str] = dataclasses.field(default_factory=list)
@@ -60,7 +61,7 @@ class Plan:
     settings: list[str] = dataclasses.field(default_factory=list)  # lines of a diff, here and in the next two
     tokens: list[str] = dataclasses.field(default_factory=list)
     limits: list[str] = dataclasses.field(default_factory=list)
-    restarts_counts: bool = False
+    risks: list[str] = dataclasses.field(default_factory=list)  # of lost counts or limits; they need consent
     reloads_with: list[str] = dataclasses.field(default_factory=list)  # the running nodes that need its new limits
     obstacles: list[str] = dataclasses.field(default_factory=list)  # to a restart in its region
 
@@ -90,9 +91,33 @@ def check_keys(wanted: Wanted, machine: Machine, old: Settings, new: Settings) -
     """A node reads these only when it starts, and would then be refused by the others."""
     if changes_secret(wanted, machine, old, new):
         raise Failure("The folder has another secret than the running node. See docs/operate/runbook/secrets.md.")
+    before, after = (node_file.flatten(one).get("cluster.name") or "headroom" for one in (old, new))
+    if old and before != after:
+        raise Failure(f"cluster.name changes from {before} to {after}, so the other nodes would refuse this one. To "
+                      "rename the cluster, stop all its nodes first.")
     for name in node_file.paths(old, r"cluster\.auth_key_files"):
         if name in wanted.digests and name in machine.digests and wanted.digests[name] != machine.digests[name]:
             raise Failure(f"The key {name} is in use, and cannot change. See docs/operate/runbook/secrets.md.")
+
+
+def switches_limits(wanted: Wanted, machine: Machine, old: Settings, new: Settings) -> bool:
+    before, after = node_file.path(old, "limits"), node_file.path(new, "limits")
+    is_same_text = after in wanted.digests and wanted.digests[after] == machine.digests.get(before)
+    return machine.is_ready and bool(old) and before != after and not is_same_text
+
+
+def find_risks(wanted: Wanted, machine: Machine, old: Settings, new: Settings) -> list[str]:
+    """Those that the files show. The step `validate` adds those that only a running node knows."""
+    found = []
+    if machine.has_store and changes_secret(wanted, machine, old, new):
+        found.append("The secret changes, so all counts restart.")
+    if abandons_store(wanted, machine, old, new):
+        found.append("node.data changes to a folder without the node's store, so its counts restart.")
+    if old and (machine.has_store or machine.is_ready):
+        kept = {name: digest for name, digest in machine.digests.items() if name not in machine.own_files}
+        found += risks.of_pools(old, new) + risks.of_attributes(old, new) + risks.of_limits(old, new)
+        found += risks.of_envoy(old, new, machine.digests, kept | wanted.digests)
+    return found
 
 
 def needs_package(wanted: Wanted, machine: Machine) -> bool:
@@ -116,10 +141,8 @@ def make_plan(wanted: Wanted, machine: Machine) -> Plan:
         plan.package_change = f"{machine.version} -> {wanted.version}" if machine.version else wanted.version
     if old:
         plan.settings = node_file.differences(old, new)
-    if machine.has_store and changes_secret(wanted, machine, old, new):
-        plan.restarts_counts, plan.limits = True, ["The secret changes, so all counts restart."]
-    if abandons_store(wanted, machine, old, new):
-        plan.restarts_counts, plan.limits = True, ["node.data changes to a folder without the node's store."]
+    plan.risks = find_risks(wanted, machine, old, new)
+    plan.switches_limits = switches_limits(wanted, machine, old, new)
 
     if not machine.is_ready:
         plan.action = "resume" if machine.is_restarting else "start"
