@@ -65,8 +65,14 @@ static void print_playbook(const struct hr_init_plan *plan)
 
 static void print_by_hand(const struct hr_init_plan *plan)
 {
-    (void)printf("\nOr do it by hand, and ignore %s/shared. Copy each folder to its machine, as /etc/headroom:\n",
-                 plan->folder);
+    if (plan->old_node_count > 0) {
+        (void)printf("\nOr do it by hand. A new folder lacks the edits in %s/shared, so it may have revoked tokens\n"
+                     "and old limits: repeat those edits in it. Then copy it to its machine, as /etc/headroom:\n",
+                     plan->folder);
+    } else {
+        (void)printf("\nOr do it by hand, and ignore %s/shared. Copy each folder to its machine, as /etc/headroom:\n",
+                     plan->folder);
+    }
     for (uint32_t i = plan->old_node_count; i < plan->node_count; i++) {
         (void)printf("  %s/nodes/%s  to  %s\n", plan->folder, plan->nodes[i].name, plan->nodes[i].rpc.host);
     }

@@ -172,6 +172,7 @@ class Files(made_cluster.Case):
         self.write("prod/nodes/us-1/limits.yaml", "lists: {banned: {file: banned.txt}}\nlimits: []")
 
         text = self.prints("init", "prod", "--add", "us=d:8400")
+        self.assertIn("A new folder lacks the edits in prod/shared", text)
         added = yaml.safe_load(self.read("prod/nodes/us-3/node.yaml"))
         del settings["node"]["host"]
         settings["node"]["name"] = "us-3"
