@@ -420,8 +420,11 @@ hr_ns hr_caps_known_since(const struct hr_caps *caps, uint32_t partition)
 
 void hr_caps_forfeit(struct hr_caps *caps, uint32_t partition, hr_ns lost_at)
 {
-    caps->ownerships[partition].has_lost_log = true;
-    caps->ownerships[partition].lost_at = lost_at;
+    struct hr_caps_ownership *ownership = &caps->ownerships[partition];
+    if (!ownership->has_lost_log || lost_at > ownership->lost_at) {
+        ownership->lost_at = lost_at;
+    }
+    ownership->has_lost_log = true;
 }
 
 /* Cuts the links on which a departing counter has loans, so that the partners drop them. */

@@ -108,8 +108,8 @@ void hr_caps_inherit(struct hr_caps *caps, uint32_t partition, hr_ns known_since
 /* The known_since of an owned partition. */
 hr_ns hr_caps_known_since(const struct hr_caps *caps, uint32_t partition);
 
-/* The partition's log is missing everything before lost_at, so windows that began earlier are forfeited. Call it right
- * after hr_caps_own. */
+/* The partition's log is missing everything before lost_at, so windows that began earlier are forfeited. Call it after
+ * hr_caps_own, before any of its counters is used. Of several times the latest counts. */
 void hr_caps_forfeit(struct hr_caps *caps, uint32_t partition, hr_ns lost_at);
 
 /* Gives up the partition and demotes its counters. Their loans lapse, and what they borrowed is no longer used. */

@@ -382,6 +382,9 @@ void hr_cap_keeper_drain(struct hr_cap_keeper *keeper, struct hr_now now)
 
 void hr_cap_keeper_receive(struct hr_cap_keeper *keeper, uint64_t from, struct hr_span body, struct hr_now now)
 {
+    if (hr_cap_awaits_wall(keeper)) {
+        return; /* as if it were lost */
+    }
     keeper->now = now;
     make_room(keeper);
     uint32_t hot = hr_caps_hot_count(keeper->caps), generation = hr_caps_generation(keeper->caps);
@@ -418,6 +421,7 @@ static void tick_caps(struct hr_cap_keeper *keeper)
 void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
 {
     keeper->now = now;
+    hr_cap_partitions_date_forfeits(keeper);
     /* A region's first partition map must not be missed: only under that map do partitions start without history. */
     uint64_t version = hr_ownership_counts(keeper->config.ownership, now.steady).version;
     bool is_due = now.steady >= keeper->sync_at || version != keeper->partitions.map_version;

@@ -86,10 +86,11 @@ struct hr_cap_past {
 struct hr_cap_partitions {
     uint8_t holding[HR_PARTITIONS]; /* enum hr_holding, as last passed to the caps */
     struct hr_cap_mark marks[HR_PARTITIONS];
-    uint32_t timeline;       /* of the partition maps under which the marks were made */
-    uint64_t map_version;    /* at the last tick */
-    uint64_t ownership_hash; /* of the ownership counts at the last scan of all partitions */
-    hr_ns walk_at;           /* time of the next scan, even if that hash is unchanged */
+    uint32_t timeline;         /* of the partition maps under which the marks were made */
+    uint64_t map_version;      /* at the last tick */
+    uint64_t ownership_hash;   /* of the ownership counts at the last scan of all partitions */
+    hr_ns walk_at;             /* time of the next scan, even if that hash is unchanged */
+    bool has_undated_forfeits; /* some were passed to the caps before the region's time was known */
 };
 
 struct hr_cap_sweep {
@@ -193,6 +194,12 @@ static inline struct hr_limiter *hr_cap_limiter_of(const struct hr_cap_keeper *k
 static inline struct hr_wall hr_cap_wall(const struct hr_cap_keeper *keeper)
 {
     return hr_limiter_wall(keeper->config.limiters[0], keeper->now);
+}
+
+/* True while a starting node has only its own clock. By that, the current windows might seem to be long over. */
+static inline bool hr_cap_awaits_wall(const struct hr_cap_keeper *keeper)
+{
+    return hr_limiter_awaits_wall(keeper->config.limiters[0]);
 }
 
 static inline void hr_cap_lock(const struct hr_cap_keeper *keeper)
@@ -342,6 +349,7 @@ static inline uint64_t hr_cap_next_log(const struct hr_cap_keeper *keeper)
 /* Applies any change in the ownership of a partition, or of all. */
 void hr_cap_partition_sync(struct hr_cap_keeper *keeper, uint32_t partition);
 void hr_cap_partitions_sync(struct hr_cap_keeper *keeper);
+void hr_cap_partitions_date_forfeits(struct hr_cap_keeper *keeper);
 /* Stops spending in a held partition, and takes it over from its mark and the ledger. */
 void hr_cap_partition_disown(struct hr_cap_keeper *keeper, uint32_t partition);
 void hr_cap_partition_own(struct hr_cap_keeper *keeper, uint32_t partition);

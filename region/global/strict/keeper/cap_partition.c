@@ -118,6 +118,27 @@ static void resolve_origin(struct hr_cap_keeper *keeper, uint32_t partition)
     mark->logged_since = mark->logged_since == INT64_MAX ? INT64_MAX : HR_CAP_LONG_AGO;
 }
 
+static void forfeit(struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    const hr_ns ago_ns = hr_max(0, hr_cap_wall(keeper).ns - keeper->partitions.marks[partition].lost_at_ns);
+    hr_caps_forfeit(keeper->caps, partition, keeper->now.steady - ago_ns);
+    keeper->partitions.has_undated_forfeits |= hr_cap_awaits_wall(keeper);
+}
+
+void hr_cap_partitions_date_forfeits(struct hr_cap_keeper *keeper)
+{
+    struct hr_cap_partitions *partitions = &keeper->partitions;
+    if (!partitions->has_undated_forfeits || hr_cap_awaits_wall(keeper)) {
+        return;
+    }
+    partitions->has_undated_forfeits = false;
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        if (partitions->holding[p] == HR_HOLDING && partitions->marks[p].lost_at_ns != 0) {
+            forfeit(keeper, p);
+        }
+    }
+}
+
 /* Returns true if all buckets without a log are here. */
 static bool own_in_caps(struct hr_cap_keeper *keeper, uint32_t partition)
 {
@@ -132,7 +153,7 @@ static bool own_in_caps(struct hr_cap_keeper *keeper, uint32_t partition)
     mark->buckets_epoch = 0;
     mark->is_founded &= !is_new; /* it is new only once */
     if (!is_new && mark->lost_at_ns != 0) {
-        hr_caps_forfeit(keeper->caps, partition, now - hr_max(0, hr_cap_wall(keeper).ns - mark->lost_at_ns));
+        forfeit(keeper, partition);
     }
     return is_new || inherits;
 }

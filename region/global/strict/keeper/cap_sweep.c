@@ -190,8 +190,8 @@ void hr_cap_sweep(struct hr_cap_keeper *keeper)
 {
     keeper->ledger.copy_count =
         keeper->ledger.counter_count > keeper->config.counters_max / 2 ? count_copies(keeper) : 0;
-    if (hr_limiter_awaits_wall(keeper->config.limiters[0])) {
-        return; /* by this node's own clock, counts of the current period might seem to have expired */
+    if (hr_cap_awaits_wall(keeper)) {
+        return;
     }
     struct swept_limit limit = {0};
     if (hr_caps_take_check_request(keeper->caps)) {

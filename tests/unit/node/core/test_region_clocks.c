@@ -148,23 +148,47 @@ static uint64_t spend_all(struct world *world, uint32_t region)
     return units;
 }
 
+static uint64_t spend_everywhere(struct world *world)
+{
+    uint64_t units = spend_all(world, US);
+    units += spend_all(world, EU);
+    return units + spend_all(world, AP);
+}
+
+/* The node hears only other regions at first. Its peer cannot take over without it. */
+static void restart_during_step(struct world *world)
+{
+    const uint32_t node = US * NODES_EACH;
+    set_clocks(world, US, DAYS(30));
+    world->cluster.is_link_cut[node + 1][node] = true;
+    crash_briefly(world, node, true);
+    idle(world, 4000);
+    world->cluster.is_link_cut[node + 1][node] = false;
+    idle(world, 10000);
+}
+
 static void a_node_that_awaits_the_time_ends_no_strict_count(void **state)
 {
     (void)state;
     struct world *world = open_on_time();
-    uint64_t units = spend_all(world, US) + spend_all(world, EU) + spend_all(world, AP);
-    assert_in_range(units, 700 * CUSTOMERS, 900 * CUSTOMERS);
-    idle(world, 20000);
+    const uint64_t units = spend_everywhere(world);
+    restart_during_step(world);
+    assert_in_range(units + spend_all(world, US), 700 * CUSTOMERS, 900 * CUSTOMERS);
+    close_world(world);
+}
 
-    const uint32_t node = US * NODES_EACH; /* the other cannot take over without it */
-    set_clocks(world, US, DAYS(32));
-    world->cluster.is_deaf[node] = true;
-    crash_briefly(world, node, true);
-    idle(world, 4000);
-    world->cluster.is_deaf[node] = false;
-    idle(world, 10000);
-    units += spend_all(world, US);
-    assert_in_range(units, 700 * CUSTOMERS, 900 * CUSTOMERS);
+static void a_node_that_awaits_the_time_ends_no_forfeit(void **state)
+{
+    (void)state;
+    struct world *world = open_on_time();
+    const uint64_t units = spend_everywhere(world);
+    idle(world, 20000);
+    for (uint32_t i = US * NODES_EACH; i < NODES; i++) {
+        crash_briefly(world, i, false);
+    }
+    idle(world, 20000);
+    restart_during_step(world);
+    assert_in_range(units + spend_all(world, US), 700 * CUSTOMERS, 900 * CUSTOMERS);
     close_world(world);
 }
 
@@ -230,6 +254,7 @@ int main(void)
         cmocka_unit_test(a_region_that_is_cut_off_holds_a_step_until_it_hears_the_others),
         cmocka_unit_test(nodes_that_restart_in_turn_keep_holding_a_step),
         cmocka_unit_test(a_node_that_awaits_the_time_ends_no_strict_count),
+        cmocka_unit_test(a_node_that_awaits_the_time_ends_no_forfeit),
         cmocka_unit_test(a_node_whose_steady_clock_jumps_returns_to_its_regions_time),
         cmocka_unit_test(a_node_that_is_left_alone_sees_that_a_step_was_undone),
         cmocka_unit_test(a_region_that_starts_wrong_is_reported_and_can_be_corrected),
