@@ -189,6 +189,7 @@ class Overrides(case.Case):
         prints(nodes[0], "restore", backup)
         nodes[0].kill()
         nodes[0].start()
+        cluster.until("the node is ready", lambda: nodes[0].ask("status")["ready"])
         until_all(nodes, 20, user="u0")
 
     def test_a_hot_counter_follows_its_override(self):
