@@ -3,6 +3,20 @@
 #include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 
+#define RESENDS_PER_S 2000
+#define RESENDS_BURST 256
+
+bool hr_commit_may_resend(struct hr_commit_context *context, hr_ns now)
+{
+    const hr_ns interval_ns = HR_NS_PER_S / RESENDS_PER_S;
+    const hr_ns refilled_at = hr_max(context->resends_refilled_at, now) + interval_ns;
+    if (refilled_at - now > RESENDS_BURST * interval_ns) {
+        return false;
+    }
+    context->resends_refilled_at = refilled_at;
+    return true;
+}
+
 uint32_t hr_commit_region_level(struct hr_commit_context *context)
 {
     const struct hr_members *members = context->config.members;

@@ -163,12 +163,17 @@ bool hr_unavailable_ask_again(struct hr_unavailable *fallback, struct hr_transac
         return false;
     }
 
+    const bool is_first_try = txn->standby_tries == 0;
     count_try(fallback, txn, now);
     for (uint32_t i = 0; i < txn->counter_count; i++) {
         struct hr_txn_counter *counter = &txn->counters[i];
-        if (is_awaited(counter)) {
-            replace_dead_standby(fallback, txn, i, now);
-            counter->seemed_alive = seems_alive(fallback, counter, now);
+        if (!is_awaited(counter)) {
+            continue;
+        }
+        const uint64_t asked = counter->standby;
+        replace_dead_standby(fallback, txn, i, now);
+        counter->seemed_alive = seems_alive(fallback, counter, now);
+        if (is_first_try || counter->standby != asked || hr_commit_may_resend(fallback->context, now)) {
             post(fallback, txn, i, txn->fallback_verb);
         }
     }

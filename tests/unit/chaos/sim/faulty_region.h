@@ -47,6 +47,7 @@ static struct {
     bool is_done;       /* the last release or renewal has succeeded */
     uint64_t last_hash; /* of the last result */
     char answer[HR_FRAME_BYTES_MAX];
+    uint32_t standby_holds; /* sent, whether they arrived or not */
 } region;
 
 static void note_answer(const struct hr_packer *out)
@@ -78,6 +79,7 @@ static void note_answer(const struct hr_packer *out)
 static void send_packet(const struct node *from, const struct hr_packet *packet, uint32_t peer)
 {
     struct node *to = &region.nodes[peer];
+    region.standby_holds += packet->kind == HR_PEER_MESSAGE_STANDBY_HOLD;
     bool is_lost = packet->kind >= HR_PEER_MESSAGE_CALL && hr_rng_chance(&region.rng, region.loss_percent, 100);
     if (!is_lost && (from->drops[peer] >> packet->kind & 1) == 0 && hr_sim_node_is_up(&to->sim)) {
         assert_true(to->inbox_count < PACKETS_MAX);

@@ -69,6 +69,18 @@ static void no_allowance_while_owner_and_standby_are_busy(void **state)
     }
 }
 
+/* Each check needs one message to ask, and one to cancel. Without the retry budget it takes fifteen more. */
+static void many_checks_do_not_flood_a_busy_standby(void **state)
+{
+    (void)state;
+    choose_at("monthly", 0, 1);
+    set_busy(0, true);
+    set_busy(1, true);
+    region.standby_holds = 0;
+    assert_int_equal(ask_for(2, 200), 0);
+    assert_in_range(region.standby_holds, 2 * 200, 7 * 200);
+}
+
 static void no_allowance_while_one_is_dead_and_the_other_busy(void **state)
 {
     (void)state;
@@ -187,6 +199,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(no_allowance_while_owner_and_standby_are_busy),
+        TEST(many_checks_do_not_flood_a_busy_standby),
         TEST(no_allowance_while_one_is_dead_and_the_other_busy),
         TEST(a_node_that_has_stalled_takes_nobody_for_dead),
         TEST(a_standby_is_asked_again_after_it_was_late),
