@@ -229,6 +229,10 @@ found --seed 125750101219413 --regions 3 --nodes 3 --rps 600 --keys 10 --flush 1
 printf '%s\n' "25856 5540 restore eu" "46875 3114 lose-store eu" "62000 26822 retire us" >"$folder/schedule"
 found --seed 275499711229799 --regions 2 --nodes 2 --lasts 120s --rps 30 --keys 30 --flush 1000ms --workers 1 \
     --quotas --schedule "$folder/schedule"
+# A strict quota is missing from the limits while a second region is added.
+printf '%s\n' "0 10000 retire eu" "10780 4374 reload-drop all" >"$folder/schedule"
+sim --seed 94127698634945 --regions 2 --nodes 3 --lasts 90s --rps 50 --keys 30 --flush 1000ms --workers 1 --route 0 \
+    --clocks right --quotas --faults none --operator --schedule "$folder/schedule"
 # With weights of 1, 3 and 1, a region that is alone counts its usage five times.
 sim --workload mixed --seed 275499711229018 --regions 3 --nodes 2 --workers 2 --rps 30 --lasts 120s --operator --loose
 # A log with presumed units is handed to a node whose clock is 6 s behind.

@@ -49,6 +49,32 @@ void hr_lone_visit_range(struct hr_limiter *limiter, struct hr_range range, hr_l
     }
 }
 
+bool hr_lone_next_dormant(const struct hr_limiter *limiter, uint32_t *cursor, struct hr_lone_dormant *ret_dormant)
+{
+    const struct hr_versions *versions = &limiter->versions;
+    for (uint32_t i = hr_max(*cursor, versions->inline_first); i < versions->inline_end; i++) {
+        const struct hr_version *version = &versions->versions[i];
+        if (version->in_use && version->is_dormant && !version->is_retired &&
+            (version->shape & HR_SHAPE_REGIONAL) == 0) {
+            *ret_dormant = (struct hr_lone_dormant){version->limit_id.lo, version->is_waking};
+            *cursor = i + 1;
+            return true;
+        }
+    }
+    return false;
+}
+
+uint64_t hr_lone_name_id(const struct hr_limiter *limiter, uint32_t number)
+{
+    for (uint32_t i = 0; limiter->set != NULL && i < limiter->set->limit_count; i++) {
+        const struct hr_version *version = hr_limiter_version(limiter, i);
+        if (version->cap.number == number) {
+            return version->limit_id.lo;
+        }
+    }
+    return 0;
+}
+
 static struct hr_version *version_of(struct hr_limiter *limiter, const struct hr_lone_usage *usage)
 {
     enum hr_allocation_kind kind = usage->is_bucket ? HR_ALLOCATION_SHARE : HR_ALLOCATION_ESCROW;

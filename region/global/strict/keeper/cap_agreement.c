@@ -4,13 +4,15 @@
  *    .node.ID   the fields of struct digest, 8 bytes each
  *    .weights   those of the newest epoch: struct hr_cap_weights
  *    .adopted   the same of the newest adopted epoch
- *    .dormant.N the same of the epoch in which limit N lost its rules, while it has counts; else empty */
+ *    .dormant.N the same of the epoch in which limit N lost its rules, while it has counts; else empty. N is its cap
+ *               number, or its name id if the counts are still in the cells of a lone region */
 #include <string.h>
 
 #include "base/defect.h"
 #include "gossip/message/generation.h"
 #include "gossip/message/protocol_level.h"
 #include "limiter/loose/convert.h"
+#include "limiter/strict/lone.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 #define MAP_ENTRY_NODE ".node."
@@ -260,8 +262,61 @@ static void publish_weights_of(struct hr_cap_keeper *keeper, struct hr_span name
     (void)hr_cap_publish(keeper, name, &writer);
 }
 
+static void withdraw(struct hr_cap_keeper *keeper, struct hr_span name)
+{
+    uint8_t none = 0;
+    (void)hr_cap_publish(keeper, name, &(struct hr_le_writer){.at = &none});
+}
+
+/* True from the first epoch of a region that was alone until another region gets a weight. */
+static bool has_lone_weights(const struct hr_cap_keeper *keeper)
+{
+    bool has = keeper->past.was_lone;
+    for (uint32_t k = 0; k < keeper->config.regions.count; k++) {
+        has &= k == keeper->config.regions.self || keeper->epochs.adopted.rules.weights[k] == 0;
+    }
+    return has;
+}
+
+/* The counts of a cap that is missing when a second region is added have no ledger entries, by which
+ * hr_cap_note_dormant_weights would find them. */
+static void publish_lone_weights(struct hr_cap_keeper *keeper)
+{
+    char text[NAME_BYTES_MAX];
+    struct hr_lone_dormant dormant;
+    for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
+        for (uint32_t cursor = 0; hr_lone_next_dormant(keeper->config.limiters[worker], &cursor, &dormant);) {
+            if (!dormant.is_waking) {
+                publish_weights_of(keeper, name_of(HR_SPAN(MAP_ENTRY_DORMANT), dormant.name_id, text),
+                                   &keeper->epochs.adopted);
+            }
+        }
+    }
+}
+
+static struct hr_span lone_name_of(const struct hr_cap_keeper *keeper, uint32_t number, char text[NAME_BYTES_MAX])
+{
+    return name_of(HR_SPAN(MAP_ENTRY_DORMANT), hr_lone_name_id(keeper->config.limiters[0], number), text);
+}
+
+void hr_cap_withdraw_lone_weights(struct hr_cap_keeper *keeper)
+{
+    const struct hr_cap_epoch *adopted = &keeper->epochs.adopted;
+    char text[NAME_BYTES_MAX];
+    for (uint32_t i = 0; i < adopted->rules.count; i++) {
+        const struct hr_span name = lone_name_of(keeper, adopted->rules.at[i].number, text);
+        const uint32_t published = read_weights(keeper, name).epoch;
+        if (published != 0 && adopted->number > published) {
+            withdraw(keeper, name);
+        }
+    }
+}
+
 void hr_cap_publish_weights(struct hr_cap_keeper *keeper)
 {
+    if (has_lone_weights(keeper)) {
+        publish_lone_weights(keeper);
+    }
     publish_weights_of(keeper, MAP_ENTRY_ADOPTED, &keeper->epochs.adopted);
     publish_weights_of(keeper, MAP_ENTRY_WEIGHTS, &keeper->epochs.current);
 }
@@ -278,8 +333,7 @@ void hr_cap_note_dormant_weights(struct hr_cap_keeper *keeper, uint32_t number, 
     bool is_adopted = hr_cap_rules_find(adopted, number) != NULL;
     if (published != 0 && is_adopted && keeper->epochs.adopted.number > published &&
         keeper->epochs.adopted.number == keeper->epochs.current.number) {
-        uint8_t none = 0;
-        (void)hr_cap_publish(keeper, name, &(struct hr_le_writer){.at = &none});
+        withdraw(keeper, name);
     } else if (published == 0 && is_dormant && keeper->now.steady - keeper->started_at > keeper->lease_void &&
                (!is_adopted || !hr_cap_rules_have_same_weights(adopted, &keeper->epochs.current.rules))) {
         publish_weights_of(keeper, name, &keeper->epochs.adopted);
@@ -290,7 +344,10 @@ bool hr_cap_fill_as_dormant(const struct hr_cap_keeper *keeper, const struct hr_
                             const struct hr_cap_rule *rule, struct hr_cap_limit *ret_limit)
 {
     char text[NAME_BYTES_MAX];
-    const struct hr_cap_weights weights = read_weights(keeper, name_of(HR_SPAN(MAP_ENTRY_DORMANT), rule->number, text));
+    struct hr_cap_weights weights = read_weights(keeper, name_of(HR_SPAN(MAP_ENTRY_DORMANT), rule->number, text));
+    if (weights.epoch == 0) {
+        weights = read_weights(keeper, lone_name_of(keeper, rule->number, text));
+    }
     if (!weights.are_usable || rule->kind != HR_CAP_COVER_WINDOWS || hr_defect(NEW_LIMIT_GAINS)) {
         return false;
     }

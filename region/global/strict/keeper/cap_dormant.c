@@ -30,7 +30,11 @@ void hr_cap_dormant_load(struct hr_cap_keeper *keeper, const struct hr_limit_set
         if (deleted != NULL) {
             *deleted = 0;
         }
-        staying += hr_cap_rules_find(&keeper->local.rules, number) != NULL;
+        if (hr_cap_rules_find(&keeper->local.rules, number) != NULL) {
+            staying++;
+        } else if (number != 0) {
+            dormant->has_new_cap = true;
+        }
     }
     /* The exact counts are in the limiters' caches, and can be written back only under their rules. */
     for (uint32_t p = 0; staying < keeper->local.rules.count && p < HR_PARTITIONS; p++) {

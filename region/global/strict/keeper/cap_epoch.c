@@ -268,6 +268,7 @@ static void note_adoption(struct hr_cap_keeper *keeper)
     }
     epochs->adopted = epochs->current;
     keeper->store.adopted.is_unsaved = keeper->config.saves;
+    hr_cap_withdraw_lone_weights(keeper);
 }
 
 /* Call it once the caps have `current`. They adopt a first epoch at once. */

@@ -432,6 +432,7 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
         learn_single_owners(keeper);
         follow_members(keeper);
         hr_cap_convert_tick(keeper);
+        hr_cap_lone_take_returning(keeper);
         learn_stopped(keeper);
         hr_cap_agreement_tick(keeper);
         hr_cap_epoch_tick(keeper);

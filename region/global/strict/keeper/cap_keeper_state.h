@@ -143,6 +143,7 @@ struct hr_cap_dormant {
     uint32_t deleted[HR_CAP_RULES_MAX]; /* ring of the limits deleted at run time, whose entries are not kept */
     uint32_t deleted_count;
     uint64_t dropped; /* entries, for lack of room */
+    bool has_new_cap; /* one was loaded since the last tick */
 };
 
 /* What the nodes have published about their configuration, compared with this node's. */
@@ -240,6 +241,9 @@ bool hr_cap_choose_weights(struct hr_cap_keeper *keeper);
 /* Publishes the weights of the current and the adopted epoch, unless the map has those or later ones. */
 void hr_cap_publish_weights(struct hr_cap_keeper *keeper);
 
+/* Call it when an epoch is adopted: withdraws the weights that a lone region has published for its caps. */
+void hr_cap_withdraw_lone_weights(struct hr_cap_keeper *keeper);
+
 /* Publishes the weights that a dormant limit was spent under, or withdraws them once it is adopted again. The second
  * converts a rule of `rules` under those weights; false if it is no count, or they are unknown or the same. */
 void hr_cap_note_dormant_weights(struct hr_cap_keeper *keeper, uint32_t number, bool is_dormant);
@@ -333,6 +337,7 @@ bool hr_cap_convert_needs(const struct hr_cap_keeper *keeper, const struct hr_ca
 void hr_cap_lone_start(struct hr_cap_keeper *keeper);
 void hr_cap_lone_trust(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_cap_trust trust);
 void hr_cap_lone_take(struct hr_cap_keeper *keeper, uint32_t partition);
+void hr_cap_lone_take_returning(struct hr_cap_keeper *keeper);
 void hr_cap_lone_clear(struct hr_cap_keeper *keeper, uint32_t partition);
 
 /* The lowest bit of a log's identity: it began with a lone region's counts, not empty. */

@@ -141,6 +141,31 @@ void hr_cap_lone_take(struct hr_cap_keeper *keeper, uint32_t partition)
     }
 }
 
+static bool has_waking_cells(const struct hr_cap_keeper *keeper)
+{
+    struct hr_lone_dormant dormant;
+    for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
+        for (uint32_t cursor = 0; hr_lone_next_dormant(keeper->config.limiters[worker], &cursor, &dormant);) {
+            if (dormant.is_waking) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* The cells of a cap that was missing when their partition arrived are converted when it returns. */
+void hr_cap_lone_take_returning(struct hr_cap_keeper *keeper)
+{
+    const bool is_due = keeper->dormant.has_new_cap && has_waking_cells(keeper);
+    keeper->dormant.has_new_cap = false;
+    for (uint32_t p = 0; is_due && p < HR_PARTITIONS; p++) {
+        if (keeper->partitions.holding[p] == HR_HOLDING) {
+            hr_cap_lone_take(keeper, p);
+        }
+    }
+}
+
 /* A lone standby keeps its copy of the ledger in these cells, and would empty them too. */
 void hr_cap_lone_clear(struct hr_cap_keeper *keeper, uint32_t partition)
 {
