@@ -424,6 +424,16 @@ static uint32_t count_live(const struct hr_list_edits *edits, uint32_t segment, 
     return count;
 }
 
+static bool repeats_earlier_entry(const struct hr_list_change *change, uint32_t index)
+{
+    for (uint32_t i = 0; i < index; i++) {
+        if (hr_span_equal(change->entries[i].text, change->entries[index].text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Every new edit needs a place in its segment, but only a live one counts towards the limit. */
 static bool has_room(const struct hr_list_edits *edits, const struct hr_list_change *change, struct hr_wall now)
 {
@@ -432,7 +442,7 @@ static bool has_room(const struct hr_list_edits *edits, const struct hr_list_cha
     for (uint32_t i = 0; i < change->entry_count; i++) {
         const struct hr_list_edit edit = edit_of(edits, change, &change->entries[i], now.ns);
         const uint32_t segment = segment_of(edit.id);
-        if (is_live(find(edits, &edit), now)) {
+        if (is_live(find(edits, &edit), now) || repeats_earlier_entry(change, i)) {
             continue;
         }
         if ((is_live(&edit, now) && ++count > HR_LIST_EDITS_MAX) ||
@@ -450,7 +460,7 @@ static bool has_room_without_eviction(const struct hr_list_edits *edits, const s
     for (uint32_t i = 0; i < change->entry_count; i++) {
         const struct hr_list_edit key = key_of(change->list->name, &change->entries[i]);
         uint32_t segment = segment_of(key.id);
-        if (find(edits, &key) == NULL &&
+        if (find(edits, &key) == NULL && !repeats_earlier_entry(change, i) &&
             (++count > HR_LIST_EDITS_MAX ||
              edits->table.segments[segment].count + ++needed[segment] > HR_LIST_SEGMENT_EDITS_MAX)) {
             return false;

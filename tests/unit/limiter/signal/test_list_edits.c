@@ -115,6 +115,20 @@ static void an_entry_is_added_to_one_list_until_its_ttl(void **state)
     assert_int_equal(edits.table.count, 1);
 }
 
+static void a_repeated_entry_needs_room_once(void **state)
+{
+    (void)state;
+    enum { COUNT = HR_LIST_SEGMENT_EDITS_MAX + 1 };
+    struct hr_list_entry entries[COUNT];
+    for (uint32_t i = 0; i < COUNT; i++) {
+        entries[i] = entry_of("192.0.2.1");
+    }
+    const struct hr_list_change repeated = {&list, entries, COUNT, .counts_tombstones = true};
+    assert_int_equal(hr_list_edits_apply(&edits, &repeated, now), HR_OK);
+    assert_true(has("192.0.2.1"));
+    assert_int_equal(edits.table.count, 1);
+}
+
 static void an_address_has_one_entry_in_all_spellings(void **state)
 {
     (void)state;
@@ -348,6 +362,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(an_entry_is_added_to_one_list_until_its_ttl, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_repeated_entry_needs_room_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_address_has_one_entry_in_all_spellings, set_up, tear_down),
         cmocka_unit_test_setup_teardown(case_matters_unless_the_attribute_is_folded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_entry_of_the_file_can_be_removed, set_up, tear_down),
