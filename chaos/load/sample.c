@@ -39,6 +39,8 @@ static void write_unique(const struct hr_sample *sample, struct hr_span name, ch
     const struct hr_declared_attribute *declared = hr_policy_attribute(sample->file->policy, name);
     if (declared != NULL && declared->is_ip) {
         (void)snprintf(text, TEXT_BYTES, "11.%u.%u.1", sample->serial % 256, sample->serial / 256 % 256);
+    } else if (declared != NULL && declared->is_integer) {
+        (void)snprintf(text, TEXT_BYTES, "%u", sample->serial);
     } else {
         (void)snprintf(text, TEXT_BYTES, "k%u", sample->serial);
     }
@@ -134,6 +136,24 @@ static void add(struct hr_sample *sample, struct hr_span name, uint64_t number)
     }
 }
 
+/* A key that is derived from a path gets a path that fits its pattern, unless a condition has chosen one. */
+static void add_key(struct hr_sample *sample, struct hr_span name)
+{
+    const struct hr_declared_attribute *declared = hr_policy_attribute(sample->file->policy, name);
+    add(sample, name, 0);
+    if (declared == NULL || declared->match.bytes == 0) {
+        return;
+    }
+    bool is_new;
+    char *text = sample->texts[find(sample, declared->of, &is_new)];
+    char pattern[TEXT_BYTES] = "";
+    write_glob(declared->match, sample->serial, pattern);
+    const char *mark = strstr(pattern, "{}");
+    if (is_new && mark != NULL) {
+        (void)snprintf(text, TEXT_BYTES, "%.*s%u%s", (int)(mark - pattern), pattern, sample->serial, mark + 2);
+    }
+}
+
 static void add_numbers(struct hr_sample *sample, const struct hr_limit *limit, uint64_t first_factor)
 {
     for (uint32_t i = 0; i < limit->cost_count; i++) {
@@ -169,7 +189,7 @@ struct hr_request hr_sample_request(struct hr_sample *sample, const struct hr_li
     satisfy(sample, override > 0 ? limit->overrides[override - 1].when : (struct hr_when){0});
     satisfy(sample, limit->retry_when);
     for (uint32_t i = 0; i < limit->key_count; i++) {
-        add(sample, limit->key[i], 0);
+        add_key(sample, limit->key[i]);
     }
     add(sample, limit->shard_by, 0);
     add_numbers(sample, limit, hr_max(rule->capacity / REQUESTS_PER_CAPACITY, UINT64_C(1)));
