@@ -354,8 +354,10 @@ class Nginx(Recipe, unittest.TestCase):
             connection.sendall(b"GET  \x01 HTTP/1.1\r\n\r\n")
             self.assertEqual(connection.recv(12), b"HTTP/1.1 400")
 
+    local_limits = staticmethod(gateway.local_limits)
+
     def test_local_limits_refuse_a_flooding_key_and_no_other(self):
-        proxy, flooder = self.limiting(gateway.local_limits(key_rate=1, total_rate=1000)), new_key()
+        proxy, flooder = self.limiting(self.local_limits(key_rate=1, total_rate=1000)), new_key()
         responses = [proxy.ask("/keyed", flooder) for _ in range(20)]
         unchecked = {response.status for response in responses if "RateLimit" not in response.headers}
         self.assertEqual(unchecked, {429})
@@ -462,6 +464,13 @@ class LuaModule:
 
 class NginxLua(LuaModule, Nginx):
     RECIPE = "nginx-lua.conf"
+
+    @staticmethod
+    def local_limits(**rates):
+        zones, limits = (new.replace(old, "") for old, new in gateway.local_limits(**rates).items())
+        check = re.search(r"`(access_by_lua_block \{.*?)`", (gateway.DOCS / "guides/gateways.md").read_text())[1]
+        return before("# Headroom behind", zones) | {
+            "server_rewrite_by_lua_block { headroom:access() }": limits + check}
 
     def test_slot_is_released_after_an_internal_redirect(self):
         collect = "rewrite_by_lua_block { collectgarbage() collectgarbage() }"
