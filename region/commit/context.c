@@ -3,17 +3,18 @@
 #include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 
-#define RESENDS_PER_S 2000
-#define RESENDS_BURST 256
+#define RESENDS_PER_S 1000
+#define RESENDS_BURST 128
 
-bool hr_commit_may_resend(struct hr_commit_context *context, hr_ns now)
+bool hr_commit_may_resend(struct hr_commit_context *context, uint64_t to, hr_ns now)
 {
+    hr_ns *budget = &context->resends_refilled_at[to % HR_RETRY_BUDGETS];
     const hr_ns interval_ns = HR_NS_PER_S / RESENDS_PER_S;
-    const hr_ns refilled_at = hr_max(context->resends_refilled_at, now) + interval_ns;
+    const hr_ns refilled_at = hr_max(*budget, now) + interval_ns;
     if (refilled_at - now > RESENDS_BURST * interval_ns) {
         return false;
     }
-    context->resends_refilled_at = refilled_at;
+    *budget = refilled_at;
     return true;
 }
 

@@ -8,6 +8,8 @@
 #include "base/minmax.h"
 #include "region/commit/holds.h"
 
+#define HR_RETRY_BUDGETS 251U /* chosen by member id, so two members seldom share one */
+
 struct hr_commit_context {
     struct hr_holds_config config;
     struct hr_journal *journal;
@@ -16,7 +18,7 @@ struct hr_commit_context {
     uint64_t clock; /* the highest priority given out or seen */
     uint64_t view;  /* the members' view + 1 when region_level was computed */
     uint32_t region_level;
-    hr_ns resends_refilled_at; /* when the budget of hr_commit_may_resend is full again */
+    hr_ns resends_refilled_at[HR_RETRY_BUDGETS]; /* when each budget is full again */
     uint8_t message[HR_HELD_BYTES_MAX];
 };
 
@@ -36,9 +38,9 @@ static inline void hr_commit_wake_by(struct hr_commit_context *context, hr_ns at
 /* The lowest protocol level in the region. O(1) while the members stay the same. */
 uint32_t hr_commit_region_level(struct hr_commit_context *context);
 
-/* Takes one message from the worker's retry budget. False: do not resend it now. If many messages are unanswered, their
- * receivers are busy or dead, and resending all of them would crowd out answers and heartbeats. */
-bool hr_commit_may_resend(struct hr_commit_context *context, hr_ns now);
+/* Takes one message from the worker's retry budget for a member. False: do not resend it now. If many messages are
+ * unanswered, their receiver is busy or dead, and resending all of them would crowd out answers and heartbeats. */
+bool hr_commit_may_resend(struct hr_commit_context *context, uint64_t to, hr_ns now);
 
 /* These send a message, which is lost if the outbox is full. send_held returns the body, valid until the next send. */
 void hr_commit_send_hold(struct hr_commit_context *context, uint64_t to, enum hr_peer_message_kind kind,

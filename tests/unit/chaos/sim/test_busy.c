@@ -1,4 +1,5 @@
 /* Owners and standbys that are alive but late, in a region of three simulated nodes, with one worker and with two. */
+#include "region/commit/context.h"
 #include "tests/unit/chaos/sim/faulty_region.h"
 
 #define REQUESTS (KIND(CALL) | KIND(HOLD) | KIND(STANDBY_HOLD) | KIND(LATE_CHARGES))
@@ -79,6 +80,18 @@ static void many_checks_do_not_flood_a_busy_standby(void **state)
     region.standby_holds = 0;
     assert_int_equal(ask_for(2, 200), 0);
     assert_in_range(region.standby_holds, 2 * 200, 7 * 200);
+}
+
+static void a_silent_node_leaves_the_retry_budget_of_others(void **state)
+{
+    (void)state;
+    struct hr_commit_context context = {0};
+    for (uint32_t i = 0; i < 1000; i++) {
+        (void)hr_commit_may_resend(&context, 1, HR_NS_PER_S);
+    }
+    assert_false(hr_commit_may_resend(&context, 1, HR_NS_PER_S));
+    assert_true(hr_commit_may_resend(&context, 2, HR_NS_PER_S));
+    assert_true(hr_commit_may_resend(&context, 1, HR_NS_PER_S + HR_NS_PER_MS));
 }
 
 static void no_allowance_while_one_is_dead_and_the_other_busy(void **state)
@@ -200,6 +213,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(no_allowance_while_owner_and_standby_are_busy),
         TEST(many_checks_do_not_flood_a_busy_standby),
+        cmocka_unit_test(a_silent_node_leaves_the_retry_budget_of_others),
         TEST(no_allowance_while_one_is_dead_and_the_other_busy),
         TEST(a_node_that_has_stalled_takes_nobody_for_dead),
         TEST(a_standby_is_asked_again_after_it_was_late),
