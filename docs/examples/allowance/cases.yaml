@@ -23,3 +23,4 @@ tests:
   - name: a request without an org is refused
     steps:
       - {attributes: {api_key: unknown}, expect: {allowed: false, decided_by: needs-org}}
+      - {attributes: {org: ""}, expect: {allowed: false}}

@@ -1,6 +1,7 @@
 # 1,000 a month, and then credits. ledger.py sets each buyer's amount to the allowance plus the credits.
-rules:
-  - {name: needs-org, action: require_limit}  # or a request without an org would pass uncounted
+rules:  # without them, a request that has no org would pass uncounted
+  - {name: needs-org, when: {org: {not: "*"}}, action: deny}
+  - {name: empty-org, when: {org: ""}, action: deny}
 limits:
   - name: paid
     key: [org]
