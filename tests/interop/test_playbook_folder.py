@@ -187,6 +187,7 @@ class Plan(Case):
             ("memory: {counters: 1500k}", "memory: {counters: 1.5M}", "^$"),
             ("api: {attributes: {user: X-U}}", "api: {attributes: {usr: X-U}}", "loses user"),
             ("api: {attributes: {user: X-U}}", "", "loses user"),
+            ("api: {attributes: {user: X-U}}", "api: {attributes: {user: X-V}}", "reads user in another way"),
             ("", "api: {attributes: {ip: null}}", "loses ip"),
             ("api: {attributes: {ip: null}}", "api: {attributes: {user: X-U}}", "^$"),
         ]:

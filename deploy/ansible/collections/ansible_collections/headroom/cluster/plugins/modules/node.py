@@ -26,7 +26,7 @@ SETTLE_S = 10  # for a region that is found unhealthy before anything has change
 EXIT_COUNTS_RESTART, EXIT_UNREACHABLE = 1, 3
 DIFF_BYTES_MAX = 1_000_000  # `headroom limits diff` takes no larger file, although a node does
 SWITCH_REFUSAL = ("`limits` names another file, with other limits, which the nodes would get one at a time. Change the "
-                  "file's name in one run, and its text in another.")
+                  "file's name in one run, and its text in another. A first file starts as `limits: []`.")
 
 Result = dict[str, Any]
 

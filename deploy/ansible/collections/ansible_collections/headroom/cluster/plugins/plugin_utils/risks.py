@@ -40,8 +40,11 @@ def attributes(settings: Settings) -> Settings:
 def of_attributes(old: Settings, new: Settings) -> list[str]:
     """A null removes an attribute, also a default one."""
     before, after = attributes(old), attributes(new)
-    return [f"api.attributes loses {name}, so limits that use it may no longer apply at gateways."
+    lost = [f"api.attributes loses {name}, so limits that use it may no longer apply at gateways."
             for name in before | after if before.get(name, "default") is not None and after.get(name) is None]
+    moved = [f"api.attributes reads {name} in another way, so limits that use it may restart or no longer apply."
+             for name, source in before.items() if source is not None and after.get(name) not in (None, source)]
+    return lost + moved
 
 
 def of_limits(old: Settings, new: Settings) -> list[str]:
