@@ -233,6 +233,10 @@ found --seed 275499711229799 --regions 2 --nodes 2 --lasts 120s --rps 30 --keys 
 printf '%s\n' "0 10000 retire eu" "10780 4374 reload-drop all" >"$folder/schedule"
 sim --seed 94127698634945 --regions 2 --nodes 3 --lasts 90s --rps 50 --keys 30 --flush 1000ms --workers 1 --route 0 \
     --clocks right --quotas --faults none --operator --schedule "$folder/schedule"
+# A disk refuses deletes too. The standbys must still get the counters.
+printf '%s\n' "20s 21s disk-fail eu-1" "30s 68 crash eu-1" >"$folder/schedule"
+sim --seed 1 --regions 1 --nodes 3 --lasts 70s --rps 100 --keys 100 --flush 10ms --workers 1 --route 50 --clocks right \
+    --schedule "$folder/schedule"
 # With weights of 1, 3 and 1, a region that is alone counts its usage five times.
 sim --workload mixed --seed 275499711229018 --regions 3 --nodes 2 --workers 2 --rps 30 --lasts 120s --operator --loose
 # A log with presumed units is handed to a node whose clock is 6 s behind.

@@ -44,11 +44,12 @@ struct hr_shard {
     bool has_regions; /* there are other regions, which share the global caps */
     struct hr_counter_log *log;
     struct hr_reply_log *reply_log;
-    bool omits_replies;          /* a batch failed, so replies wait until the counters are stored */
-    bool is_draining;            /* the node is stopping */
-    bool has_failed_draining;    /* a batch has failed since, so replies alone do not hold up the stop */
-    bool batch_ends_compaction;  /* the refresh has ended, and this batch holds all remaining changes */
-    struct hr_store_batch batch; /* the store's while in_flight */
+    bool omits_replies;           /* a batch failed, so replies wait until the counters are stored */
+    bool is_draining;             /* the node is stopping */
+    bool has_failed_draining;     /* a batch has failed since, so replies alone do not hold up the stop */
+    bool has_failed_without_puts; /* the last batch had only deletes, and failed */
+    bool batch_ends_compaction;   /* the refresh has ended, and this batch holds all remaining changes */
+    struct hr_store_batch batch;  /* the store's while in_flight */
     bool in_flight;
     uint64_t ticket;
     uint32_t doublings; /* a batch of this flush has 1 << doublings slices (shard_store.c) */

@@ -166,11 +166,12 @@ static void fill_batch(struct hr_shard *shard, struct hr_now now, bool force)
         force || shard->log->slices > 0 || now.steady >= shard->flush_at || hr_limiter_wants_flush(shard->limiter);
     bool has_many = has_many_debts(shard, now.steady);
     shard->batch_ends_compaction = false;
-    if (shard->log->slices == 0) {
-        if (shard->batch.count > 0) { /* a failed batch's deletes go alone, so that a full store gains room */
-            return;
-        }
+    /* A failed batch's deletes go alone, so that a full store gains room. If that fails too, changes join them, since
+     * the standbys get only what is in a batch. */
+    if (shard->log->slices == 0 && shard->batch.count == 0) {
         hr_counter_log_compact(shard->log, shard->limiter, &shard->batch);
+    } else if (shard->log->slices == 0 && !shard->has_failed_without_puts) {
+        return;
     }
     drain_forgotten(shard, now);
     drain_raises(shard, now);
@@ -313,6 +314,7 @@ void hr_shard_persisted(struct hr_shard *shard, uint64_t ticket, enum hr_err err
     hr_assert(shard->batch.count > 0);
     shard->in_flight = false;
     shard->copying_since = 0;
+    shard->has_failed_without_puts = err != HR_OK && shard->batch.put_count == 0;
     note_pace(shard, now.steady);
     hr_limiter_finish_raises(shard->limiter, err == HR_OK, now.steady);
     hr_replies_end_save(&shard->replies, err == HR_OK);
