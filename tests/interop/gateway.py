@@ -183,7 +183,7 @@ def changes_of(diff):
 def local_limits(key_rate, total_rate):
     """The guide's change to nginx.conf for floods, with these requests a second, and bursts in proportion."""
     diff = re.search(r"## In a flood.*?```diff\n(.*?)```", (DOCS / "guides/gateways.md").read_text(), re.DOTALL)[1]
-    numbers = {"500": key_rate, "5000": total_rate, "250": max(total_rate // 20, 1)}
+    numbers = {"500": key_rate, "5000": total_rate, "1000": max(total_rate // 5, 1), "50": max(total_rate // 100, 1)}
     return changes_of(re.sub(r"(?<==)\d+", lambda found: str(numbers[found[0]]), diff))
 
 
