@@ -289,7 +289,7 @@ hr_ns hr_connections_deadline(const struct hr_connections *connections)
         connections->has_waiting_listener) {
         return 0;
     }
-    return since == 0 ? INT64_MAX : since + HR_ANSWERS_HELD_NS_MAX;
+    return since == 0 ? INT64_MAX : since + hr_connections_hold_ns(connections);
 }
 
 static void make_later_ones_due(struct hr_connections *connections)
