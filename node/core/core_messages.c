@@ -225,6 +225,11 @@ static void receive_detour(struct hr_core *core, uint32_t relay, struct hr_span 
     }
 }
 
+static bool is_answer(enum hr_peer_message_kind kind)
+{
+    return kind == HR_PEER_MESSAGE_ANSWER || kind == HR_PEER_MESSAGE_HELD || kind == HR_PEER_MESSAGE_STANDBY_HELD;
+}
+
 uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_now now)
 {
     struct hr_opened message;
@@ -243,6 +248,9 @@ uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_
     }
     if (info->channel == HR_CHANNEL_GOSSIP && member != HR_MEMBER_NONE) {
         hr_detours_heard(core->detours, member, &message, now.steady);
+    }
+    if (is_answer(message.kind) && member != HR_MEMBER_NONE) {
+        core->answered_at[member] = now.steady;
     }
     if (message.kind == HR_PEER_MESSAGE_DETOUR) {
         receive_detour(core, member, message.body, now);

@@ -51,6 +51,7 @@ static void tick_routing(struct hr_core *core, struct hr_now now)
     if (core->hot != NULL && hr_hot_tick(core->hot, now)) {
         hr_core_resume_recalled(core, now);
     }
+    core->last_shed.params_bytes = 0;
     hr_router_tick(core->router, now);
     bool has_charged = hr_journal_tick(hr_holds_journal(core->holds), now);
     if (has_charged || hr_holds_open_count(core->holds) > 0) { /* a hold may be aborted */
@@ -155,7 +156,8 @@ void hr_core_tick(struct hr_core *core, struct hr_now now)
     if (core->first != core || core->slice.count <= 1) { /* otherwise hr_core_tick_region does it */
         hr_core_finish_batch(core, now);
     }
-    bool is_healthy = core->healthy_deadline_ns > 0 && hr_ownership_hears_all(core->ownership, now.steady);
+    bool is_healthy =
+        core->healthy_deadline_ns > 0 && hr_ownership_hears_all(core->ownership, core->answered_at, now.steady);
     hr_router_set_min_deadline(core->router, is_healthy ? core->healthy_deadline_ns : 0);
     tick_routing(core, now);
 }

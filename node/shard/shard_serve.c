@@ -59,6 +59,15 @@ HR_FLAT void hr_shard_prepare(struct hr_shard *shard, struct hr_call *calls, uin
     }
 }
 
+void hr_shard_prepare_except(struct hr_shard *shard, struct hr_call *calls, uint32_t count, struct hr_span params)
+{
+    for (uint32_t i = 0; i < count && i < HR_TOGETHER_MAX; i++) {
+        if (!hr_span_equal(calls[i].params, params)) {
+            prepare(shard, &calls[i], i);
+        }
+    }
+}
+
 const struct hr_template *hr_shard_template(const struct hr_shard *shard)
 {
     return &shard->alike.template;

@@ -48,31 +48,51 @@ static bool lacks_some_block(struct hr_router *router, const struct hr_prepared 
     return false;
 }
 
-const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct hr_decoded_check *known, hr_ns now)
+bool hr_router_may_holds_deny(struct hr_router *router, const struct hr_decoded_check *known, struct hr_now now)
+{
+    const struct hr_prepared *counters = &known->counters;
+    struct hr_prepared held = {.is_known = true, .generation = counters->generation};
+    for (uint32_t i = 0; i < counters->count; i++) {
+        if (hr_holds_has(router->config.holds, counters->ids[i])) {
+            held.limits[held.count] = counters->limits[i];
+            held.ids[held.count++] = counters->ids[i];
+        }
+    }
+    if (held.count == 0) {
+        return false;
+    }
+
+    const struct hr_request peek = {.cost = known->cost, .peek = true, .is_trial = true, .brief = true};
+    return held.generation != hr_limiter_generation(router->config.limiter) ||
+           hr_limiter_check_prepared(router->config.limiter, &peek, &held, now, &router->decision) != HR_OK ||
+           !router->decision.allowed;
+}
+
+const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct hr_decoded_check *known,
+                                         struct hr_now now)
 {
     if (router->config.hot == NULL || router->config.hot->holder.open_count == 0) {
         return NULL;
     }
-    hr_holder_note_request(&router->config.hot->holder, router->slots.count > 0, now);
-    if (lacks_some_block(router, &known->counters, now)) {
+    hr_holder_note_request(&router->config.hot->holder, router->slots.count > 0, now.steady);
+    if (lacks_some_block(router, &known->counters, now.steady)) {
         return NULL;
     }
-    const struct hr_anchor anchor = hr_router_anchor(router, known, now);
+    const struct hr_anchor anchor = hr_router_anchor(router, known, now.steady);
     if (anchor.earlier != anchor.at) {
         return NULL;
     }
-    uint32_t by_block = hr_router_find_hot(router, known, anchor.at, now).by_block;
+    uint32_t by_block = hr_router_find_hot(router, known, anchor.at, now.steady).by_block;
     for (uint32_t i = 0; by_block != 0 && i < known->counters.count; i++) {
         const struct hr_id128 id = known->counters.ids[i];
-        if ((by_block >> i & 1) == 0 && (hr_place_of(&router->config.places, id, now).kind != HR_PLACE_HERE ||
-                                         hr_holds_has(router->config.holds, id))) {
+        if ((by_block >> i & 1) == 0 && hr_place_of(&router->config.places, id, now.steady).kind != HR_PLACE_HERE) {
             return NULL;
         }
     }
-    if (by_block == 0) {
+    if (by_block == 0 || hr_router_may_holds_deny(router, known, now)) {
         return NULL;
     }
-    hr_demand_count_routed(&router->config.hot->holder.demand, now);
+    hr_demand_count_routed(&router->config.hot->holder.demand, now.steady);
     return &router->plan;
 }
 

@@ -257,6 +257,14 @@ void hr_pack_error(struct hr_packer *packer, uint64_t msgid, const struct hr_fau
     hr_pack_nil(packer);
 }
 
+void hr_pack_overloaded(struct hr_packer *packer, uint64_t msgid)
+{
+    hr_pack_raw(packer, "\x94\x01", 2);
+    hr_pack_whole(packer, msgid);
+    hr_pack_text(packer, HR_SPAN("RESOURCE_EXHAUSTED: " HR_OVERLOADED_TEXT));
+    hr_pack_nil(packer);
+}
+
 void hr_pack_refusal(struct hr_packer *packer, const struct hr_fault *fault)
 {
     hr_pack_map(packer, 1);

@@ -71,6 +71,9 @@ void hr_pack_result_head(struct hr_packer *packer, uint64_t msgid);
 /* A whole answer: the error `CODE: message`, and no result. */
 void hr_pack_error(struct hr_packer *packer, uint64_t msgid, const struct hr_fault *fault);
 
+/* The error for HR_OVERLOADED_TEXT, which is most answers in a flood. */
+void hr_pack_overloaded(struct hr_packer *packer, uint64_t msgid);
+
 /* Why there is no decision, in its place in check_many's array: `{error: "CODE: message"}`. */
 void hr_pack_refusal(struct hr_packer *packer, const struct hr_fault *fault);
 

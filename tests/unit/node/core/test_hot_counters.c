@@ -854,6 +854,24 @@ static void a_lost_node_costs_at_most_a_hundredth_and_is_marked(void **state)
 
 #define TEST(name) cmocka_unit_test_teardown(name, close_region)
 
+/* The large check fits no block, so it needs a hold at each owner. */
+static void a_hold_on_a_counter_with_room_needs_no_coordinator(void **state)
+{
+    (void)state;
+    open_region("limits:\n  - {name: a, quota: 1000000/month}\n  - {name: b, quota: 1000000/month}\n"
+                "  - {name: c, quota: 1000000/month}\n  - {name: d, quota: 1000000/month}\n");
+    load(800);
+    const uint32_t owner = find_owner();
+    assert_true(hr_core_hot_counts(cluster.cores[owner]).blocks > 0);
+    send(owner, HR_METHOD_CHECK, costing(50000));
+    cluster_take_answers(&cluster, owner, note_answer);
+    assert_int_equal(hr_holds_open_count(hr_core_holds(cluster.cores[owner])), 1);
+
+    const uint64_t admitted = seen.admitted;
+    send(owner, HR_METHOD_CHECK, costing(1));
+    assert_int_equal(seen.admitted, admitted + 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -894,6 +912,7 @@ int main(void)
         TEST(a_billed_quota_gets_no_shared_blocks),
         TEST(an_owner_takes_shared_blocks_back_when_a_quota_becomes_billed),
         TEST(a_lost_node_costs_at_most_a_hundredth_and_is_marked),
+        TEST(a_hold_on_a_counter_with_room_needs_no_coordinator),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -91,7 +91,7 @@ static void each_node_adds_as_many_packets(void **state)
         for (uint32_t ms = 0; ms < 2000; ms++) {
             run_ms(1);
             const hr_ns now = cluster_now(&cluster, ms % count).steady;
-            assert_true(hr_ownership_hears_all(ownership_of(ms % count), now));
+            assert_true(hr_ownership_hears_all(ownership_of(ms % count), NULL, now));
             assert_true(hr_ownership_counts(ownership_of(ms % count), now + HR_LEASE_NS * 3 / 4).has_lease);
         }
         cluster_deinit(&cluster);

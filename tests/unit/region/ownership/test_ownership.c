@@ -513,10 +513,10 @@ static void a_silent_newcomer_does_not_shorten_the_deadline_for_the_owners(void 
     region_set_pause(sim, 2, true);
     region_run(sim, MS(300));
     assert_true(hr_member_is_live(&node->all[2]));
-    assert_true(hr_ownership_hears_all(node->ownership, node->fixture.now.steady));
+    assert_true(hr_ownership_hears_all(node->ownership, NULL, node->fixture.now.steady));
     region_set_pause(sim, 1, true);
     region_run(sim, MS(300));
-    assert_false(hr_ownership_hears_all(node->ownership, node->fixture.now.steady));
+    assert_false(hr_ownership_hears_all(node->ownership, NULL, node->fixture.now.steady));
     region_free(sim);
 }
 
