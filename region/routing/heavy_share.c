@@ -4,8 +4,9 @@
 
 #define PARTS 1024U
 
-/* In each step the share loses a quarter of itself, or gains an eightieth. From nothing it is whole in a second. */
+/* In each step the share loses a quarter of itself, or gains this fraction. From nothing it is whole in a second. */
 #define STEP_NS (4 * HR_NS_PER_MS)
+#define GAIN_DIVISOR 80U
 
 /* A short wait is this fraction of a long one. */
 #define SHORT_WAIT_PARTS 8
@@ -23,7 +24,7 @@ static void take_steps(struct hr_heavy_share *share, hr_ns now)
         calm_steps--;
     }
     for (; calm_steps > 0 && share->refused_parts > 0; calm_steps--) {
-        share->refused_parts -= hr_min((PARTS - share->refused_parts) / 80 + 1, share->refused_parts);
+        share->refused_parts -= hr_min((PARTS - share->refused_parts) / GAIN_DIVISOR + 1, share->refused_parts);
     }
     share->updated_at = now;
     share->has_waited = false;

@@ -30,6 +30,7 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
                               .wake_at = INT64_MAX,
                               .window = window_for(config),
                               .window_wake_at = INT64_MAX,
+                              .window_short_since = INT64_MAX,
                               .refused_at = INT64_MIN};
     struct hr_router *router = hr_bump_take(bump, 1, sizeof(*router), 64);
     parts.config.deadline_ns = config->deadline_ns > 0 ? config->deadline_ns : HR_CALL_DEADLINE_NS;

@@ -173,13 +173,20 @@ static hr_ns long_wait_ns(const struct hr_router *router)
     return queued_ns_max(router) / SHED_PARTS;
 }
 
-/* Checks also wait for a silent owner, while the window and their flows have yet to grow. That is no overload. */
+static void note_window_shortage(struct hr_router *router, hr_ns now)
+{
+    const bool is_short = router->queue.turn_count > 0 && hr_call_window_is_congested(&router->window);
+    router->window_short_since = is_short ? hr_min(router->window_short_since, now) : INT64_MAX;
+}
+
+/* Only the wait for a congested window counts. Checks also wait for a silent owner, while the window and their flows
+ * have yet to grow, and that is no overload. */
 static hr_ns queue_wait_ns(const struct hr_router *router, hr_ns now)
 {
-    if (router->queue.count == 0 || !hr_call_window_is_congested(&router->window)) {
+    if (router->queue.count == 0 || router->window_short_since > now) {
         return 0;
     }
-    return now - hr_fair_queue_oldest_at(&router->queue);
+    return now - hr_max(hr_fair_queue_oldest_at(&router->queue), router->window_short_since);
 }
 
 static bool is_queue_slow(const struct hr_router *router, hr_ns now)
@@ -328,6 +335,7 @@ static void review_places(struct hr_router *router, hr_ns now)
 void hr_router_tick_queue(struct hr_router *router, hr_ns now)
 {
     hr_call_window_tick(&router->window, now);
+    note_window_shortage(router, now);
     while (router->queue.count > 0 && now >= oldest_expires_at(router)) {
         struct hr_job *job = &router->jobs[hr_fair_queue_pop_oldest(&router->queue)];
         hr_assert(job->state == HR_JOB_QUEUED);

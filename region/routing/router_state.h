@@ -116,6 +116,7 @@ struct hr_router {
     struct hr_call_window window;
     struct hr_fair_queue queue; /* of `jobs` */
     hr_ns window_wake_at;       /* no place in the window is overdue before this */
+    hr_ns window_short_since;   /* checks have waited for a congested window since; INT64_MAX: they do not */
     struct hr_heavy_share heavy_share;
     struct hr_heavy_share denied_share; /* in its place, for keys that are being denied */
     hr_ns read_wait_ns;

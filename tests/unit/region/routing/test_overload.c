@@ -464,6 +464,24 @@ static void a_dead_second_owner_is_no_overload(void **state)
     sim_close(sim);
 }
 
+/* Four keys send 2,000 a second each. Their checks queue during the stall, and its answers are slow. */
+static void a_short_stall_refuses_no_busy_key(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    sim_set_min_deadline(sim, 0, HR_HEALTHY_DEADLINE_NS);
+    for (uint32_t ms = 0; ms < 600; ms++) {
+        const hr_ns delay = ms % 150 < 40 ? MS(40 - ms % 150) : MS(1) / 4;
+        sim_set_net(sim, (struct sim_net){.delay_min = delay, .delay_max = delay});
+        for (uint32_t i = 0; i < 8; i++) {
+            (void)check_as(sim, i % 4);
+        }
+        sim_run(sim, MS(1));
+    }
+    assert_none_refused(sim);
+    sim_close(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -484,6 +502,7 @@ int main(void)
         cmocka_unit_test(a_window_that_has_shrunk_keeps_its_places_until_the_answers),
         cmocka_unit_test(a_spent_key_is_refused_before_an_honest_one_of_its_weight),
         cmocka_unit_test(a_dead_second_owner_is_no_overload),
+        cmocka_unit_test(a_short_stall_refuses_no_busy_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
