@@ -4,16 +4,13 @@
 
 #define PARTS 1024U
 
-/* In each step the share loses a quarter of itself, or gains this fraction. From nothing it is whole in a second. */
+/* In each step the share loses a quarter of itself, or gains so many parts. From nothing it is whole after a second. */
 #define STEP_NS (4 * HR_NS_PER_MS)
-#define GAIN_DIVISOR 80U
+#define GAINED_PARTS 4U
 
 /* A short wait is this fraction of a long one. */
 #define SHORT_WAIT_PARTS 8
 #define SHORT_WAITS_COUNT_NS HR_NS_PER_S
-
-#define PARTS_FOR_DENIAL 4U
-#define DENIALS_COUNT_NS (5 * HR_NS_PER_S)
 
 /* Only the first of the steps that have passed had checks, and so may have had waits. */
 static void take_steps(struct hr_heavy_share *share, hr_ns now)
@@ -23,9 +20,7 @@ static void take_steps(struct hr_heavy_share *share, hr_ns now)
         share->refused_parts += (PARTS - share->refused_parts + 3) / 4;
         calm_steps--;
     }
-    for (; calm_steps > 0 && share->refused_parts > 0; calm_steps--) {
-        share->refused_parts -= hr_min((PARTS - share->refused_parts) / GAIN_DIVISOR + 1, share->refused_parts);
-    }
+    share->refused_parts -= (uint32_t)hr_min(calm_steps * GAINED_PARTS, (uint64_t)share->refused_parts);
     share->updated_at = now;
     share->has_waited = false;
 }
@@ -37,18 +32,10 @@ void hr_heavy_share_note_wait(struct hr_heavy_share *share, hr_ns wait_ns, hr_ns
     }
     if (wait_ns >= long_ns) {
         share->short_waits_count_until = now + SHORT_WAITS_COUNT_NS;
-        share->denials_count_until = now + DENIALS_COUNT_NS;
         share->refused_parts = PARTS;
     }
     if (wait_ns >= long_ns / SHORT_WAIT_PARTS && now < share->short_waits_count_until) {
         share->has_waited = true;
-    }
-}
-
-void hr_heavy_share_note_denial(struct hr_heavy_share *share)
-{
-    if (share->updated_at < share->denials_count_until) {
-        share->refused_parts = hr_min(share->refused_parts + PARTS_FOR_DENIAL, PARTS);
     }
 }
 

@@ -17,16 +17,12 @@
 struct hr_heavy_share {
     uint32_t refused_parts; /* of 1,024 */
     uint32_t owed_parts;    /* towards the next refusal */
-    hr_ns updated_at, short_waits_count_until, denials_count_until;
+    hr_ns updated_at, short_waits_count_until;
     bool has_waited; /* since updated_at */
 };
 
 /* Call for each check that arrives. `long_ns` is the wait at which the heaviest keys get nothing. */
 void hr_heavy_share_note_wait(struct hr_heavy_share *share, hr_ns wait_ns, hr_ns long_ns, hr_ns now);
-
-/* Call for each denial of the heaviest keys. For five seconds after a long wait it lowers the share a little. A denial
- * gives the caller no more than a refusal, and costs its owners far more, whose waits this worker does not see. */
-void hr_heavy_share_note_denial(struct hr_heavy_share *share);
 
 static inline bool hr_heavy_share_is_whole(const struct hr_heavy_share *share)
 {

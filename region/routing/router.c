@@ -11,26 +11,21 @@
 /* The window takes at most this fraction of the jobs, and no more than a worker can coordinate at a time. */
 #define WINDOW_PARTS 8
 #define WINDOW_SIZE_MAX 512U
-#define WINDOW_SIZE_INITIAL 128U
 
 /* --- memory --- */
 
 /* The workers of a standalone node never give up on each other, so only the jobs bound their checks. */
-static struct hr_call_window window_for(const struct hr_router_config *config)
+static uint32_t window_size_max(const struct hr_router_config *config)
 {
-    if (config->is_one_process) {
-        return hr_call_window_of(config->jobs_max, config->jobs_max);
-    }
-    return hr_call_window_of(WINDOW_SIZE_INITIAL, hr_min(config->jobs_max / WINDOW_PARTS, WINDOW_SIZE_MAX));
+    return config->is_one_process ? config->jobs_max : hr_min(config->jobs_max / WINDOW_PARTS, WINDOW_SIZE_MAX);
 }
 
 struct hr_router *hr_router_init(const struct hr_router_config *config, struct hr_bump *bump)
 {
     struct hr_router parts = {.config = *config,
                               .wake_at = INT64_MAX,
-                              .window = window_for(config),
+                              .window = hr_call_window_of(window_size_max(config)),
                               .window_wake_at = INT64_MAX,
-                              .window_short_since = INT64_MAX,
                               .refused_at = INT64_MIN};
     struct hr_router *router = hr_bump_take(bump, 1, sizeof(*router), 64);
     parts.config.deadline_ns = config->deadline_ns > 0 ? config->deadline_ns : HR_CALL_DEADLINE_NS;
@@ -133,10 +128,11 @@ static struct hr_job *new_job(struct hr_router *router, const struct hr_asker *a
 }
 
 static bool queue_check(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
-                        const struct hr_decoded_check *known, const struct hr_fair_keys *keys, struct hr_now now)
+                        const struct hr_decoded_check *known, struct hr_now now)
 {
-    if (hr_router_sheds_keys(router, keys, now.steady) ||
-        !hr_router_may_queue(router, keys, params.bytes, now.steady)) {
+    const struct hr_fair_keys keys = hr_router_fair_keys(router, asker->method, params, known, now);
+    if (hr_router_sheds_keys(router, &keys, now.steady) ||
+        !hr_router_may_queue(router, &keys, params.bytes, now.steady)) {
         return false;
     }
     struct hr_job *job = new_job(router, asker, params);
@@ -146,7 +142,7 @@ static bool queue_check(struct hr_router *router, const struct hr_asker *asker, 
     if (known != NULL) {
         job->known = *known;
     }
-    hr_job_queue(router, job, keys, now.steady);
+    hr_job_queue(router, job, &keys, now.steady);
     return true;
 }
 
@@ -158,16 +154,15 @@ static bool take_one(struct hr_router *router, const struct hr_asker *asker, str
     if (is_check && hr_router_room_for_checks(router, params.bytes) == 0) {
         return false;
     }
-    const struct hr_fair_keys *keys = is_check ? hr_router_fair_keys(router, asker->method, params, known, now) : NULL;
-    if (!hr_router_may_begin_check(router, keys)) {
-        return queue_check(router, asker, params, known, keys, now);
+    if (is_check && !hr_router_may_begin_check(router)) {
+        return queue_check(router, asker, params, known, now);
     }
     struct hr_job *job = new_job(router, asker, params);
     if (job == NULL) {
         return false;
     }
     if (is_check) {
-        hr_job_enter_window(router, job, keys);
+        hr_job_enter_window(router, job);
     }
     hr_job_start(router, job, known, now.steady + hr_router_wait_ns(router, known), now);
     return true;

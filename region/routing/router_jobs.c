@@ -119,33 +119,27 @@ void hr_router_wake_by(struct hr_router *router, hr_ns at)
 
 /* --- answers --- */
 
-void hr_job_leave_window(struct hr_router *router, struct hr_job *job, enum hr_fair_outcome outcome)
+void hr_job_leave_window(struct hr_router *router, struct hr_job *job)
 {
-    hr_assert(job->is_in_window);
-    hr_call_window_leave(&router->window);
-    job->is_in_window = false;
-    if (hr_fair_queue_finish(&router->queue, hr_job_index(router, job), outcome)) {
-        hr_heavy_share_note_denial(&router->denied_share);
+    if (job->is_in_window) {
+        hr_assert(router->window.used > 0);
+        router->window.used--;
+        job->is_in_window = false;
     }
 }
 
-/* True after a quarter of the deadline. The short deadline that holds while a node is silent does not count, since
- * healthy nodes then use it up by waiting for that one. */
-static bool is_slow(const struct hr_router *router, const struct hr_job *job, hr_ns now)
-{
-    return now - job->began_at > hr_max(job->first_wait_ns, router->healthy_deadline_ns) / 4;
-}
-
-/* A result after the deadline was reached without a silent node, and says nothing about the load. */
+/* A result is quick within a quarter of the deadline. One after the deadline was reached without a silent node, and
+ * says nothing about the load. */
 void hr_job_note_result(struct hr_router *router, const struct hr_job *job, hr_ns now)
 {
-    if (job->first_wait_ns == 0 || now - job->began_at >= job->first_wait_ns) {
+    const hr_ns took_ns = now - job->began_at;
+    if (job->first_wait_ns == 0 || took_ns >= job->first_wait_ns) {
         return;
     }
-    if (is_slow(router, job, now)) {
-        hr_call_window_note_slow(&router->window);
+    if (took_ns <= job->first_wait_ns / 4) {
+        hr_call_window_grow(&router->window);
     } else {
-        hr_call_window_note_quick(&router->window);
+        hr_call_window_shrink(&router->window);
     }
 }
 
@@ -179,6 +173,7 @@ void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const st
 {
     static const struct hr_span no_room = {"RESOURCE_EXHAUSTED: no room for an answer", 41};
     hr_assert(job->state != HR_JOB_ANSWERED && job->state != HR_JOB_OVER);
+    hr_job_leave_window(router, job);
     job->state = HR_JOB_ANSWERED;
     job->verdict = verdict;
     hr_buffer_free(&router->buffers, &job->params);
@@ -186,11 +181,6 @@ void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const st
     if (!hr_buffer_store_pieces(&router->buffers, text, &job->answer)) {
         job->verdict = HR_VERDICT_FAULT;
         (void)hr_buffer_store(&router->buffers, no_room, &job->answer); /* freeing the params made room */
-    }
-    if (job->is_in_window) {
-        const bool is_denied =
-            job->verdict == HR_VERDICT_RESULT && !hr_is_admission(hr_buffer_bytes(&router->buffers, job->answer));
-        hr_job_leave_window(router, job, is_denied ? HR_FAIR_DENIED : HR_FAIR_ADMITTED);
     }
     if (job->hops > 0) {
         job->target = job->origin;

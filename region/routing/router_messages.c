@@ -119,7 +119,7 @@ static void receive_answer(struct hr_router *router, uint64_t from, const struct
 {
     struct hr_job *job = hr_job_find(router, wire->id);
     if (job == NULL || job->state != HR_JOB_ASKING || job->hops > 0) {
-        hr_call_window_note_slow(&router->window); /* a live node has missed the deadline */
+        hr_call_window_shrink(&router->window); /* a live node has missed the deadline */
         return;
     }
     if (wire->verdict == HR_VERDICT_RESULT) {

@@ -1,7 +1,6 @@
 /* Overload (docs/internals/adr/0086): a client's check needs a place in the call window before it is routed. Until then
  * it waits in the fair queue, where no deadline runs, or is refused. */
 #include "base/minmax.h"
-#include "region/ownership/quorum.h"
 #include "region/routing/router_state.h"
 
 /* Clients give up on a direct attempt after twice as long. */
@@ -12,9 +11,6 @@
 
 /* The heaviest keys are refused on arrival once requests wait for this fraction of the longest wait. */
 #define SHED_PARTS 4
-
-/* While the window holds fewer checks, their keys are not looked at. */
-#define FEW_CHECKS 8U
 
 /* --- refusing --- */
 
@@ -53,27 +49,17 @@ uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params
 
 /* --- the window --- */
 
-/* Keys that are not known cost a second decoding, which is worth it only once checks wait. */
-bool hr_router_needs_keys(const struct hr_router *router, bool are_known)
+bool hr_router_may_begin_check(const struct hr_router *router)
 {
-    return router->queue.count > 0 || !hr_call_window_has_room(&router->window) ||
-           (are_known && router->window.used >= FEW_CHECKS && !router->config.is_one_process);
+    return router->queue.count == 0 && hr_call_window_has_room(&router->window);
 }
 
-bool hr_router_may_begin_check(const struct hr_router *router, const struct hr_fair_keys *keys)
+void hr_job_enter_window(struct hr_router *router, struct hr_job *job)
 {
-    return keys == NULL || (hr_call_window_has_room(&router->window) && hr_fair_queue_may_pass(&router->queue, keys));
-}
-
-void hr_job_enter_window(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys)
-{
-    if (keys != NULL) {
-        hr_fair_queue_pass(&router->queue, hr_job_index(router, job), keys);
-    }
-    hr_assert(job->hops == 0 && !job->is_in_window);
+    hr_assert(job->hops == 0 && !job->is_in_window && hr_call_window_has_room(&router->window));
     job->needs_window = false;
     job->is_in_window = true;
-    hr_call_window_enter(&router->window);
+    router->window.used++;
 }
 
 /* A longer deadline is configured where the network is slow. */
@@ -84,9 +70,9 @@ static hr_ns queued_ns_max(const struct hr_router *router)
 
 /* A check gives its place back after half of its deadline, so that a silent owner cannot hold up all other checks.
  * The deadline of a strict cap is too long for that: the queued checks would be refused first. */
-static hr_ns overdue_ns(const struct hr_router *router, const struct hr_job *job)
+static hr_ns leaves_window_at(const struct hr_router *router, const struct hr_job *job)
 {
-    return hr_min(job->first_wait_ns, queued_ns_max(router)) / 2;
+    return job->began_at + hr_min(job->first_wait_ns, queued_ns_max(router)) / 2;
 }
 
 void hr_job_begin_timing(struct hr_router *router, struct hr_job *job, hr_ns now)
@@ -94,8 +80,7 @@ void hr_job_begin_timing(struct hr_router *router, struct hr_job *job, hr_ns now
     if (job->is_in_window && job->first_wait_ns == 0) {
         job->began_at = now;
         job->first_wait_ns = job->deadline - now;
-        job->overdue_at = now + overdue_ns(router, job);
-        router->window_wake_at = hr_min(router->window_wake_at, job->overdue_at);
+        router->window_wake_at = hr_min(router->window_wake_at, leaves_window_at(router, job));
     }
 }
 
@@ -147,16 +132,15 @@ void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_
 
 bool hr_router_may_begin_queued(const struct hr_router *router)
 {
-    return router->queue.turn_count > 0 && hr_call_window_has_room(&router->window);
+    return router->queue.count > 0 && hr_call_window_has_room(&router->window);
 }
 
 void hr_router_begin_queued(struct hr_router *router)
 {
-    uint32_t index;
-    while (hr_call_window_has_room(&router->window) && hr_fair_queue_pop(&router->queue, &index)) {
-        struct hr_job *job = &router->jobs[index];
+    while (hr_router_may_begin_queued(router)) {
+        struct hr_job *job = &router->jobs[hr_fair_queue_pop(&router->queue)];
         hr_assert(job->state == HR_JOB_QUEUED);
-        hr_job_enter_window(router, job, NULL);
+        hr_job_enter_window(router, job);
         hr_job_make_ready(router, job);
     }
 }
@@ -173,35 +157,14 @@ static hr_ns long_wait_ns(const struct hr_router *router)
     return queued_ns_max(router) / SHED_PARTS;
 }
 
-static void note_window_shortage(struct hr_router *router, hr_ns now)
-{
-    const bool is_short = router->queue.turn_count > 0 && hr_call_window_is_congested(&router->window);
-    router->window_short_since = is_short ? hr_min(router->window_short_since, now) : INT64_MAX;
-}
-
-/* Only the wait for a congested window counts. Checks also wait for a silent owner, while the window and their flows
- * have yet to grow, and that is no overload. */
 static hr_ns queue_wait_ns(const struct hr_router *router, hr_ns now)
 {
-    if (router->queue.count == 0 || router->window_short_since > now) {
-        return 0;
-    }
-    return now - hr_max(hr_fair_queue_oldest_at(&router->queue), router->window_short_since);
+    return router->queue.count > 0 ? now - hr_fair_queue_oldest_at(&router->queue) : 0;
 }
 
 static bool is_queue_slow(const struct hr_router *router, hr_ns now)
 {
     return queue_wait_ns(router, now) >= long_wait_ns(router);
-}
-
-/* A denied key waits for its few places even while the window has room. */
-static hr_ns denied_wait_ns(const struct hr_router *router, hr_ns now)
-{
-    if (router->queue.count == 0) {
-        return 0;
-    }
-    const struct hr_fair_flow *oldest = hr_fair_queue_oldest_flow(&router->queue);
-    return oldest->is_denied && oldest->is_mixed ? now - hr_fair_queue_oldest_at(&router->queue) : 0;
 }
 
 /* True while any of the heaviest keys' checks are refused. A key that queues alone delays nobody else, and keeps its
@@ -213,10 +176,7 @@ static bool is_shedding(struct hr_router *router, hr_ns now)
         wait_ns = hr_max(wait_ns, queue_wait_ns(router, now));
     }
     hr_heavy_share_note_wait(&router->heavy_share, wait_ns, long_wait_ns(router), now);
-    wait_ns = hr_max(wait_ns, denied_wait_ns(router, now));
-    hr_heavy_share_note_wait(&router->denied_share, wait_ns, long_wait_ns(router), now);
-    return !hr_heavy_share_is_whole(&router->heavy_share) || !hr_heavy_share_is_whole(&router->denied_share) ||
-           is_queue_slow(router, now);
+    return !hr_heavy_share_is_whole(&router->heavy_share) || is_queue_slow(router, now);
 }
 
 bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
@@ -225,9 +185,8 @@ bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *k
     if (!is_shedding(router, now) || !hr_fair_queue_is_heaviest(&router->queue, keys)) {
         return false;
     }
-    const struct hr_fair_flow *flow = hr_fair_queue_flow(&router->queue, keys);
-    const bool joins_slow_line = flow->length > 0 && is_queue_slow(router, now);
-    return joins_slow_line || hr_heavy_share_refuses(flow->is_denied ? &router->denied_share : &router->heavy_share);
+    const bool joins_slow_line = is_queue_slow(router, now) && hr_fair_queue_flow_length(&router->queue, keys) > 0;
+    return joins_slow_line || hr_heavy_share_refuses(&router->heavy_share);
 }
 
 /* The window does not bound what hot blocks decide, and that alone can take all of a worker's time. So the heaviest
@@ -281,72 +240,41 @@ static hr_ns oldest_expires_at(const struct hr_router *router)
     return hr_fair_queue_oldest_at(&router->queue) + queued_ns_max(router);
 }
 
-/* True if all nodes that the check may wait for were heard within this time. */
-static bool are_owners_heard(const struct hr_router *router, const struct hr_job *job, hr_ns within_ns, hr_ns now)
+static void free_overdue_places(struct hr_router *router, hr_ns now)
 {
-    const struct hr_places *places = &router->config.places;
-    for (uint32_t i = 0; i < job->known.counters.count; i++) {
-        const struct hr_place owner = hr_place_of(places, job->known.counters.ids[i], now);
-        if (owner.kind == HR_PLACE_AT && !hr_places_had_contact(places, owner.member, within_ns, now)) {
-            return false;
-        }
-    }
-    return job->state != HR_JOB_ASKING || hr_places_had_contact(places, job->target, within_ns, now);
-}
-
-/* True for a first attempt whose owners have shown life well after they were asked. */
-static bool waits_for_busy_owner(const struct hr_router *router, const struct hr_job *job, hr_ns now)
-{
-    const bool is_coordinated = job->state == HR_JOB_LOCAL && job->is_coordinated && job->known.counters.is_known;
-    const bool is_first_attempt = !job->was_returned && now - job->began_at < job->first_wait_ns;
-    return (job->state == HR_JOB_ASKING || is_coordinated) && is_first_attempt &&
-           are_owners_heard(router, job, overdue_ns(router, job) * 3 / 4, now);
-}
-
-/* An overdue check keeps its place while its owners are busy rather than dead: more checks would only slow them down.
- * If that is not known yet, slow answers to other checks decide. */
-static void review_overdue(struct hr_router *router, struct hr_job *job, hr_ns now)
-{
-    const bool is_dead = !are_owners_heard(router, job, 2 * HR_HEARTBEAT_NS, now);
-    job->overdue_at = now + overdue_ns(router, job) / 2;
-    if (is_dead || !(waits_for_busy_owner(router, job, now) || hr_call_window_has_shrunk(&router->window))) {
-        hr_job_leave_window(router, job, HR_FAIR_UNANSWERED);
-        hr_call_window_note_silence(&router->window, is_dead);
-    }
-}
-
-/* O(jobs), so it runs at most once in a millisecond. */
-static void review_places(struct hr_router *router, hr_ns now)
-{
-    hr_ns next_at = INT64_MAX;
+    router->window_wake_at = INT64_MAX;
     for (uint32_t i = 0; i < router->slots.count; i++) {
         struct hr_job *job = &router->jobs[router->slots.order[i]];
         if (!job->is_in_window || job->first_wait_ns == 0) {
             continue;
         }
-        if (now >= job->overdue_at) {
-            review_overdue(router, job, now);
+        if (now >= leaves_window_at(router, job)) {
+            hr_job_leave_window(router, job);
+        } else {
+            router->window_wake_at = hr_min(router->window_wake_at, leaves_window_at(router, job));
         }
-        next_at = hr_min(next_at, job->overdue_at);
     }
-    router->window_wake_at = hr_max(next_at, now + HR_NS_PER_MS);
+}
+
+/* A window that has shrunk has slow owners rather than dead ones. More checks would only make them slower. */
+static hr_ns frees_places_at(const struct hr_router *router)
+{
+    return hr_call_window_has_shrunk(&router->window) ? INT64_MAX : router->window_wake_at;
 }
 
 void hr_router_tick_queue(struct hr_router *router, hr_ns now)
 {
-    hr_call_window_tick(&router->window, now);
-    note_window_shortage(router, now);
     while (router->queue.count > 0 && now >= oldest_expires_at(router)) {
         struct hr_job *job = &router->jobs[hr_fair_queue_pop_oldest(&router->queue)];
         hr_assert(job->state == HR_JOB_QUEUED);
         hr_job_refuse(router, job, now);
     }
-    if (router->queue.count > 0 && now >= router->window_wake_at) {
-        review_places(router, now);
+    if (router->queue.count > 0 && now >= frees_places_at(router)) {
+        free_overdue_places(router, now);
     }
 }
 
 hr_ns hr_router_queue_deadline(const struct hr_router *router)
 {
-    return router->queue.count == 0 ? INT64_MAX : hr_min(oldest_expires_at(router), router->window_wake_at);
+    return router->queue.count == 0 ? INT64_MAX : hr_min(oldest_expires_at(router), frees_places_at(router));
 }

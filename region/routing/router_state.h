@@ -58,7 +58,6 @@ struct hr_job {
     struct hr_buffer params, answer;
     hr_ns deadline, resume_at, defer_until; /* deadline 0: not started */
     hr_ns began_at, first_wait_ns;          /* of a client's check: its first deadline is their sum; 0: not begun */
-    hr_ns overdue_at;                       /* for its place in the window, once it has begun */
     hr_ns extra_wait_ns;                    /* added to the deadline after a NOT_NOW */
     hr_ns expires_at;                       /* remote: when the origin stops waiting */
     uint64_t origin, origin_id;             /* remote: the origin, and its id for the call */
@@ -112,13 +111,10 @@ struct hr_router {
     struct hr_job_lists answered, out;
     hr_ns wake_at; /* no timer is due before this */
     hr_ns min_deadline_ns;
-    hr_ns healthy_deadline_ns; /* the last min_deadline_ns that was not 0 */
     struct hr_call_window window;
     struct hr_fair_queue queue; /* of `jobs` */
     hr_ns window_wake_at;       /* no place in the window is overdue before this */
-    hr_ns window_short_since;   /* checks have waited for a congested window since; INT64_MAX: they do not */
     struct hr_heavy_share heavy_share;
-    struct hr_heavy_share denied_share; /* in its place, for keys that are being denied */
     hr_ns read_wait_ns;
     hr_ns refused_at; /* the last time for overload */
     struct hr_earlier_order order;
@@ -127,7 +123,6 @@ struct hr_router {
     struct hr_router_counts counts;
     struct hr_params params, part; /* scratch */
     struct hr_touches touches;
-    struct hr_fair_keys keys;
     struct hr_hot_plan plan;
     struct hr_decision decision;
     struct hr_delta_coding texts;             /* of the current message */
@@ -163,8 +158,8 @@ void hr_job_append_out(struct hr_router *router, struct hr_job_list *list, struc
 /* Schedules a tick no later than `at`. */
 void hr_router_wake_by(struct hr_router *router, hr_ns at);
 
-/* Frees the job's place in the window. */
-void hr_job_leave_window(struct hr_router *router, struct hr_job *job, enum hr_fair_outcome outcome);
+/* Frees the job's place in the window, if it has one. */
+void hr_job_leave_window(struct hr_router *router, struct hr_job *job);
 
 /* Sizes the window by how long the job's result has taken. */
 void hr_job_note_result(struct hr_router *router, const struct hr_job *job, hr_ns now);
@@ -193,13 +188,10 @@ void hr_job_refuse(struct hr_router *router, struct hr_job *job, hr_ns now);
 /* How many more of the clients' checks with params of this size may be accepted. */
 uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params_bytes);
 
-/* False while a new check may begin whatever its keys are. */
-bool hr_router_needs_keys(const struct hr_router *router, bool are_known);
-
 /* True if a new check need not queue. It then takes its place with enter_window, and calls begin_timing once it has a
- * deadline. With NULL for `keys`, no place of its flow is needed or taken. */
-bool hr_router_may_begin_check(const struct hr_router *router, const struct hr_fair_keys *keys);
-void hr_job_enter_window(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys);
+ * deadline. */
+bool hr_router_may_begin_check(const struct hr_router *router);
+void hr_job_enter_window(struct hr_router *router, struct hr_job *job);
 void hr_job_begin_timing(struct hr_router *router, struct hr_job *job, hr_ns now);
 
 /* Leaves out a counter that all requests share, since it does not tell a flood from the others. */
@@ -277,10 +269,9 @@ bool hr_job_find_charges(struct hr_router *router, const struct hr_job *job, str
 /* Marks the usage of the billed counters in router->touches, which a silent owner may have charged. */
 void hr_router_mark_lost_request(struct hr_router *router);
 
-/* The keys by which a check or throttle is queued. `known` may be NULL. Returns NULL if they are not needed. They are
- * valid until the next call. */
-const struct hr_fair_keys *hr_router_fair_keys(struct hr_router *router, enum hr_method method, struct hr_span params,
-                                               const struct hr_decoded_check *known, struct hr_now now);
+/* The keys by which a check or throttle is queued. `known` may be NULL. */
+struct hr_fair_keys hr_router_fair_keys(struct hr_router *router, enum hr_method method, struct hr_span params,
+                                        const struct hr_decoded_check *known, struct hr_now now);
 
 /* How long to wait for an owner's answer to this request. `known` may be NULL. */
 hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_decoded_check *known);

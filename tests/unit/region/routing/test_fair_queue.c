@@ -42,14 +42,6 @@ static void push(uint32_t index, uint64_t first, uint64_t second)
     hr_fair_queue_push(&queue, index, &keys, index);
 }
 
-static uint32_t serve_next(void)
-{
-    uint32_t index = 0;
-    assert_true(hr_fair_queue_pop(&queue, &index));
-    assert_false(hr_fair_queue_finish(&queue, index, HR_FAIR_ADMITTED));
-    return index;
-}
-
 static void flows_take_turns_and_keep_their_order(void **state)
 {
     (void)state;
@@ -59,7 +51,7 @@ static void flows_take_turns_and_keep_their_order(void **state)
         push(i, keys[i], 0);
     }
     for (uint32_t i = 0; i < 6; i++) {
-        assert_int_equal(serve_next(), served[i]);
+        assert_int_equal(hr_fair_queue_pop(&queue), served[i]);
     }
     assert_int_equal(queue.count, 0);
 }
@@ -75,11 +67,11 @@ static void one_key_from_many_addresses_is_one_flow(void **state)
     assert_in_range(hr_fair_queue_flow_length(&queue, &honest), 0, 1);
 
     for (uint32_t i = 0; i < 200; i++) { /* the flood's first checks have flows of their own */
-        (void)serve_next();
+        (void)hr_fair_queue_pop(&queue);
     }
     push(1000, 8, 9);
-    (void)serve_next();
-    assert_int_equal(serve_next(), 1000);
+    (void)hr_fair_queue_pop(&queue);
+    assert_int_equal(hr_fair_queue_pop(&queue), 1000);
 }
 
 static void arrive(const struct hr_fair_keys *keys, uint32_t count)
@@ -131,7 +123,7 @@ static void every_entry_leaves_once(void **state)
             assert_int_equal(queued_at[oldest], oldest_at);
             queued_at[oldest] = 0;
         } else if (queue.count > 0) {
-            const uint32_t next = serve_next();
+            const uint32_t next = hr_fair_queue_pop(&queue);
             assert_int_not_equal(queued_at[next], 0);
             queued_at[next] = 0;
         }
@@ -142,66 +134,6 @@ static void every_entry_leaves_once(void **state)
     }
 }
 
-/* Checks of one key, with one of another key after the first. */
-static void push_mixed(uint32_t count)
-{
-    const struct hr_fair_keys other = keys_of(8, 0);
-    push(0, 7, 0);
-    hr_fair_queue_pass(&queue, count, &other);
-    assert_false(hr_fair_queue_finish(&queue, count, HR_FAIR_ADMITTED));
-    for (uint32_t i = 1; i < count; i++) {
-        push(i, 7, 0);
-    }
-}
-
-/* Pops all that may be in flight, and then finishes them. Returns their count. */
-static uint32_t round_trip(enum hr_fair_outcome outcome)
-{
-    uint32_t indexes[ENTRIES], count = 0;
-    while (hr_fair_queue_pop(&queue, &indexes[count])) {
-        count++;
-    }
-    for (uint32_t i = 0; i < count; i++) {
-        (void)hr_fair_queue_finish(&queue, indexes[i], outcome);
-    }
-    return count;
-}
-
-static void a_mixed_flow_grows_by_admissions_and_silence_and_a_burst_is_not_held(void **state)
-{
-    (void)state;
-    push_mixed(8 + 16 + 32 + 8 + 8 + 136 + 50);
-    assert_int_equal(round_trip(HR_FAIR_ADMITTED), 8);
-    assert_int_equal(round_trip(HR_FAIR_ADMITTED), 16);
-    assert_int_equal(round_trip(HR_FAIR_DENIED), 32);
-    assert_int_equal(round_trip(HR_FAIR_DENIED), 8);
-    assert_int_equal(round_trip(HR_FAIR_UNANSWERED), 8);
-    assert_int_equal(round_trip(HR_FAIR_ADMITTED), 136);
-    assert_int_equal(round_trip(HR_FAIR_DENIED), 50);
-
-    for (uint32_t i = 0; i < 500; i++) {
-        push(i, 7, 0);
-    }
-    assert_int_equal(round_trip(HR_FAIR_ADMITTED), 500);
-    push_mixed(100);
-    assert_int_equal(round_trip(HR_FAIR_ADMITTED), 8);
-}
-
-static void other_keys_pass_a_line_that_has_no_place(void **state)
-{
-    (void)state;
-    const struct hr_fair_keys flooder = keys_of(7, 0), other = keys_of(8, 0);
-    uint32_t index = 0;
-    push_mixed(200);
-    assert_false(hr_fair_queue_may_pass(&queue, &other));
-    for (uint32_t i = 0; i < HR_FAIR_IN_FLIGHT_MIN; i++) {
-        assert_true(hr_fair_queue_pop(&queue, &index));
-    }
-    assert_false(hr_fair_queue_may_pass(&queue, &flooder));
-    assert_true(hr_fair_queue_may_pass(&queue, &other));
-    assert_true(hr_fair_queue_finish(&queue, index, HR_FAIR_DENIED));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -209,8 +141,6 @@ int main(void)
         cmocka_unit_test_setup(one_key_from_many_addresses_is_one_flow, open_queue),
         cmocka_unit_test_setup(a_large_customer_is_the_heaviest_only_after_a_flood, open_queue),
         cmocka_unit_test_setup(every_entry_leaves_once, open_queue),
-        cmocka_unit_test_setup(a_mixed_flow_grows_by_admissions_and_silence_and_a_burst_is_not_held, open_queue),
-        cmocka_unit_test_setup(other_keys_pass_a_line_that_has_no_place, open_queue),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -38,7 +38,7 @@ static void after_a_long_wait_the_share_returns_within_about_a_second(void **sta
     (void)state;
     struct worker worker = {0};
     assert_int_equal(run(&worker, 1, LONG_NS), 0);
-    assert_in_range(run(&worker, 1000, 0), 25, 30);
+    assert_in_range(run(&worker, 1000, 0), 45, 50);
     (void)run(&worker, 40, 0);
     assert_true(hr_heavy_share_is_whole(&worker.share));
 }
@@ -64,30 +64,6 @@ static void the_share_returns_while_no_check_arrives(void **state)
     assert_int_equal(run(&worker, 1, 0), 100);
 }
 
-/* As run, without waits, but each accepted check is denied. */
-static uint32_t run_denied(struct worker *worker, uint32_t duration_ms)
-{
-    uint32_t accepted = 0;
-    for (uint32_t ms = 0; ms < duration_ms; ms++) {
-        for (uint32_t left = run(worker, 1, 0); left > 0; left--) {
-            hr_heavy_share_note_denial(&worker->share);
-            accepted++;
-        }
-    }
-    return accepted / duration_ms;
-}
-
-static void denials_lower_the_share_only_for_five_seconds_after_a_long_wait(void **state)
-{
-    (void)state;
-    struct worker worker = {0};
-    assert_int_equal(run_denied(&worker, 100), 100);
-    (void)run(&worker, 1, LONG_NS);
-    assert_int_equal(run_denied(&worker, 5000), 0);
-    (void)run_denied(&worker, 1100);
-    assert_int_equal(run_denied(&worker, 100), 100);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -95,7 +71,6 @@ int main(void)
         cmocka_unit_test(after_a_long_wait_the_share_returns_within_about_a_second),
         cmocka_unit_test(short_waits_lower_the_share_only_for_a_second),
         cmocka_unit_test(the_share_returns_while_no_check_arrives),
-        cmocka_unit_test(denials_lower_the_share_only_for_five_seconds_after_a_long_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,7 +12,6 @@
 #include "tests/lib/route_sim.h"
 
 #define CAPACITY 100000U
-#define WINDOW_INITIAL 128U
 #define WINDOW_MAX 256U /* for the jobs of route_sim.c */
 #define FLOODER "user=flooder"
 
@@ -71,8 +70,8 @@ static void a_burst_waits_for_the_window_and_is_decided(void **state)
     for (uint32_t i = 0; i < 1500; i++) {
         (void)check_as(sim, i % 100);
     }
-    assert_int_equal(hr_router_counts(sim_router(sim, 0)).sent, WINDOW_INITIAL);
-    sim_run(sim, MS(15)); /* seven round trips */
+    assert_int_equal(hr_router_counts(sim_router(sim, 0)).sent, WINDOW_MAX);
+    sim_run(sim, MS(15)); /* six round trips */
     for (uint32_t i = 0; i < 1500; i++) {
         assert_true(is_admitted_exactly(sim_request(sim, i)));
     }
@@ -143,9 +142,6 @@ static void the_window_grows_again_once_answers_are_quick(void **state)
     sim_set_net(sim, quick);
     for (uint32_t ms = 0; ms < 100; ms++) {
         flood_a_moment(sim);
-    }
-    for (uint32_t i = 0; i < 4 * WINDOW_MAX; i++) { /* it grows only while it is used */
-        (void)check_as(sim, i % 100);
     }
     sim_run(sim, MS(50));
     const uint64_t sent = hr_router_counts(sim_router(sim, 0)).sent;
@@ -339,13 +335,10 @@ static void a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not(void
     (void)state;
     struct sim *sim = open_region_of_two_limits();
     (void)sim_check(sim, 0, requests[FLOODERS], 5, false);
-    for (uint32_t i = 0; i < 4 * WINDOW_MAX; i++) { /* the window opens */
-        (void)sim_check(sim, 1, requests[0], 1, false);
-    }
-    sim_run(sim, MS(30));
+    sim_run(sim, MS(10));
     sim_set_net(sim, (struct sim_net){.delay_min = MS(8), .delay_max = MS(8)});
     for (uint32_t i = 0; i < WINDOW_MAX; i++) { /* each takes a coordinator for 16 ms */
-        (void)sim_check(sim, 1, requests[i * FLOODERS / WINDOW_MAX], 1, false);
+        (void)sim_check(sim, 1, requests[i % FLOODERS], 1, false);
     }
     sim_set_net(sim, quick);
     const uint32_t check = sim_check(sim, 0, requests[FLOODERS], 1, false),
@@ -426,28 +419,6 @@ static void a_window_that_has_shrunk_keeps_its_places_until_the_answers(void **s
     sim_close(sim);
 }
 
-/* The spent key sends 10,000 a second, and 8 in flight carry 4,000. */
-static void a_spent_key_is_refused_before_an_honest_one_of_its_weight(void **state)
-{
-    (void)state;
-    struct sim *sim = open_region(quick);
-    uint32_t checks[2000];
-    (void)sim_check(sim, 0, FLOODER, CAPACITY, false);
-    for (uint32_t i = 0; i < COUNT(checks); i++) {
-        (void)sim_check(sim, 0, FLOODER, 1, false);
-        checks[i] = check_as(sim, 1);
-        if (i % 10 == 9) {
-            sim_run(sim, MS(1));
-        }
-    }
-    sim_run(sim, MS(110));
-    for (uint32_t i = 0; i < COUNT(checks); i++) {
-        assert_true(is_admitted_exactly(sim_request(sim, checks[i])));
-    }
-    assert_true(hr_router_counts(sim_router(sim, 0)).overloaded > 0);
-    sim_close(sim);
-}
-
 /* Node 1 is alive, and waits for node 2 as the coordinator. */
 static void a_dead_second_owner_is_no_overload(void **state)
 {
@@ -464,7 +435,7 @@ static void a_dead_second_owner_is_no_overload(void **state)
     sim_close(sim);
 }
 
-/* Four keys send 2,000 a second each. Their checks queue during the stall, and its answers are slow. */
+/* Four keys send 2,000 a second each. */
 static void a_short_stall_refuses_no_busy_key(void **state)
 {
     (void)state;
@@ -500,7 +471,6 @@ int main(void)
         cmocka_unit_test(a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end),
         cmocka_unit_test(a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all),
         cmocka_unit_test(a_window_that_has_shrunk_keeps_its_places_until_the_answers),
-        cmocka_unit_test(a_spent_key_is_refused_before_an_honest_one_of_its_weight),
         cmocka_unit_test(a_dead_second_owner_is_no_overload),
         cmocka_unit_test(a_short_stall_refuses_no_busy_key),
     };

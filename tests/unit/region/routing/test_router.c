@@ -221,7 +221,7 @@ static void a_long_check_many_sets_out_by_and_by(void **state)
     uint32_t number = sim_check_many(sim, asked, many, COUNT(many));
     sim_run(sim, MS(5));
     assert_in_range(hr_router_counts(sim_router(sim, asked)).sent, 1, 200);
-    sim_run(sim, MS(15 * 14)); /* round trips: one with 128 parts, the others with the smallest window */
+    sim_run(sim, MS(200));
     assert_true(sim_request(sim, number)->is_answered);
     assert_int_equal(hr_router_counts(sim_router(sim, asked)).sent, COUNT(many));
     assert_int_equal(hr_router_counts(sim_router(sim, asked)).silent, 0);
