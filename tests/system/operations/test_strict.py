@@ -1,6 +1,7 @@
 """docs/guides/global-limits.md: a strict cap holds in one region, and a lost region takes no idle loan with it."""
 import collections
 import itertools
+import time
 
 import deployment
 import runbook
@@ -8,6 +9,7 @@ from deployment import cluster, rpc
 
 CAP = 1000
 COST = 50
+ALIVE_S = 0.5  # for so long a silent owner and standby may only be busy, and their checks are denied (ADR 0087)
 RULES = {"quota": f"quota: {CAP}/year",
          **{name: f"algorithm: {name}, rate: {CAP}/365d, burst: {CAP}"
             for name in ("token_bucket", "gcra", "leaky_bucket")},
@@ -97,6 +99,7 @@ class OneRegion(deployment.Case):
         where = self.deploy(limits(rules), eu=3).start()
         for node in where.nodes[1:]:
             node.kill()
+        time.sleep(ALIVE_S)
 
         def degraded(kind):
             try:
