@@ -110,7 +110,7 @@ struct hr_fair_keys hr_router_fair_keys_of(const struct hr_router *router, const
  * many they are, they leave room for the others.
  *
  * While most flows wait and checks are about to expire, each flow queues only one. A refusal after the wait costs
- * several times as much as one on arrival. */
+ * more than one on arrival. */
 bool hr_router_may_queue(const struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes,
                          hr_ns now)
 {
