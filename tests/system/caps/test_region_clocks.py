@@ -106,6 +106,7 @@ class Regions(case.Case):
         self.eu.ask("lists.add", name="banned", values=["before"], ttl="1h")
         self.eu.ask("overrides.set", limit="regional", attributes={"regional": "raised"}, amount=500, ttl="1h")
         cluster.until("the ban has arrived", lambda: self.is_banned("before"))
+        cluster.until("the override has arrived", lambda: case.remaining(self.us, {"regional": "raised"}) == 500)
 
         step("us", STEP_S)
         ends_at = time.monotonic() + STEP_LASTS_S
@@ -114,6 +115,7 @@ class Regions(case.Case):
         during = {kind: (self.spend("us", kind, "old"), self.spend("us", kind, "new")) for kind in KINDS}
         self.us.ask("lists.add", name="banned", values=["brief"], ttl="1s")
         self.eu.ask("lists.add", name="banned", values=["during"], ttl="1h")
+        cluster.until("the second ban has arrived", lambda: self.is_banned("during"))
         time.sleep(max(0, ends_at - time.monotonic()))
         self.assertTrue(self.is_banned("before") and self.is_banned("during"))
         self.assertEqual(case.remaining(self.us, {"regional": "raised"}), 500)
@@ -178,6 +180,7 @@ class Steps(Regions):
         self.start(("ap", "eu", "us"), offsets_s={"us": -300})
         self.await_report(self.eu, "The clocks of the region us are (299|300) s behind the time of eu")
         self.await_report(self.us, r"region us is (299|300) s behind the clocks of \w+, and agrees with no other")
+        cluster.until("eu has heard the clock of ap", lambda: 'clock_region="ap"' in metrics(self.eu))
         self.assertEqual(len(clock_problems(self.eu) + clock_problems(self.us)), 2)
         self.assertRegex(metrics(self.eu), r'\nheadroom_region_clock_off_seconds\{clock_region="us"\} (299|300)\n')
         self.assertIn('\nheadroom_region_clock_off_seconds{clock_region="ap"} 0\n', metrics(self.eu))

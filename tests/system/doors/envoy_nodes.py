@@ -53,7 +53,7 @@ class Doors:
 def is_ready(node):
     try:
         return fetch(node, "GET", "/healthcheck")[0] == 200
-    except ConnectionRefusedError:
+    except ConnectionError:  # a node that is not ready yet also resets connections
         return False
 
 

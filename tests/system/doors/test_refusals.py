@@ -156,7 +156,8 @@ class Degraded(unittest.TestCase):
         region = self.enterContext(cluster.Cluster(BUILD, folder, LIMITS, deadline="500ms"))
         asked = region.nodes[0]
         open_api(asked, API)
-        region.start()
+        region.start().await_rest()
+        cluster.until("it is ready", lambda: envoy_nodes.is_ready(asked))
         for node in region.nodes[1:]:  # without a majority, no other node takes over their counters
             node.kill()
         seen = statuses("new")

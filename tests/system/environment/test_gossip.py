@@ -88,7 +88,7 @@ class Renewal(case.Case):
         last.start()
         await_all_alive(nodes)
         self.cluster.settle()
-        self.assertTrue(last.ask("status")["ready"])
+        cluster.until("it is ready", lambda: last.ask("status")["ready"], 20)
         self.assertEqual(case.remaining(last, {"user": "ann"}), 40)
         self.assertNotIn("tls_refused", last.read_log())
 

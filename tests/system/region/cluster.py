@@ -312,6 +312,14 @@ class Cluster:
         nodes = self.running() if nodes is None else nodes
         until(f"{', '.join(node.name for node in nodes)} share the partitions", lambda: self.is_settled(nodes))
 
+    def await_rest(self):
+        """Waits for the moves that follow a founding or a join. `settle` may return between two of them."""
+        def is_at_rest():
+            before = self.nodes[0].ask("status")["cluster"]["charter"]
+            time.sleep(0.5)  # longer than the leader waits between two maps
+            return self.nodes[0].ask("status")["cluster"]["charter"] == before
+        until("the partition map stays the same", is_at_rest)
+
     def is_settled(self, nodes):
         try:
             maps = [self.owners(node) for node in nodes]

@@ -397,6 +397,9 @@ class Balances(case.Case):
             node.stop()
         self.cluster.start()
         spend(1, 1)
+        self.cluster.await_rest()
+        cluster.until("each counter has its copy",
+                      lambda: sum(node.ask("status")["counters"] for node in nodes) == 2 * len(orgs))
         nodes[1].kill()
         self.cluster.settle()
         spend(1, 1)

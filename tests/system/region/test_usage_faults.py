@@ -60,12 +60,8 @@ class Usage(case.Case):
         return self.cluster.nodes
 
     def await_rest(self):
-        """Waits for the moves that follow a region's founding. A fault in the middle of one may mark its partition."""
-        def is_at_rest():
-            before = self.cluster.nodes[0].ask("status")["cluster"]["charter"]
-            time.sleep(FLUSH_S)  # longer than the leader waits between two maps
-            return self.cluster.nodes[0].ask("status")["cluster"]["charter"] == before
-        cluster.until("the partition map stays the same", is_at_rest)
+        """A fault in the middle of a move may mark its partition."""
+        self.cluster.await_rest()
 
     @staticmethod
     def ask_all(nodes, method, requests):
@@ -95,7 +91,9 @@ class Usage(case.Case):
         return sum(answer["allowed"] for answer in answers)
 
     def spend(self, nodes, requests, limits=("tokens",)):
-        self.assertEqual(self.note_checks(requests, self.ask_all(nodes, "check", requests), limits), len(requests))
+        answers = self.ask_all(nodes, "check", requests)
+        admitted = self.note_checks(requests, answers, limits)
+        self.assertEqual(admitted, len(requests), [one for one in answers if not one["allowed"]][:5])
 
     def owned_by(self, node, names):
         """The customers whose counter of `tokens` this node owns."""
