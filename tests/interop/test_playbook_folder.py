@@ -358,15 +358,29 @@ class Restart(unittest.TestCase):
                             {"Authorization": f"Bearer {token}", "Content-Type": "application/json"})
                 api.getresponse().read()
 
+    def await_copies(self):
+        """Copies reach their standbys after a flush interval, and those without room are dropped later still."""
+        def holdings():
+            statuses = region.statuses_of(region.ask("members")["members"])
+            return [(status["counters"], status["memory"]["copies_missing"]) for status in statuses]
+
+        end, before = time.monotonic() + 60, None
+        while (now := holdings()) != before or not all(missing for _, missing in now):
+            self.assertLess(time.monotonic(), end, f"counters and missing copies: {now}")
+            before = now
+            time.sleep(1)
+
     def test_lack_of_room_needs_consent_and_stops_the_run_but_missing_copies_do_not(self):
         end = time.monotonic() + 60
         while min(map(region.ask("members", "--partitions")["partitions"]["owners"].count, range(3))) < 1200:
             self.assertLess(time.monotonic(), end, "the partitions are not spread")
             time.sleep(0.2)
         self.spend(1500)
+        self.await_copies()
         self.assertGreater(region.ask("status")["memory"]["copies_missing"], 0)
         self.assertEqual(steps.validate(self.job)["findings"], {"risks": [], "obstacles": []})
         self.spend(2300)
+        self.await_copies()
         [risk] = steps.validate(self.job)["findings"]["risks"]
         self.assertRegex(risk, "memory.counters.*add a node")
         self.machine["replace_process"].side_effect = self.replace_process
