@@ -50,6 +50,7 @@ struct hr_worker {
     struct hr_peers *peers; /* this and the next two are NULL on a standalone node */
     struct hr_gossip *gossip;
     struct hr_inbox *inbox;
+    size_t inbox_peer_bytes; /* put there from the region's connections, since packets were last taken */
     bool are_doors_waiting;  /* they listen, but do not accept yet */
     bool are_doors_refusing; /* they have stopped listening meanwhile */
     hr_ns doors_wait_until;

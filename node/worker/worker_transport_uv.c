@@ -9,7 +9,8 @@
 #define BUSY_READ_BYTES 512
 
 /* A turn takes this much from the inbox, about a thousand usage reports. It also takes a share of the backlog, so that
- * the inbox does not overflow when turns are long. */
+ * the inbox does not overflow when turns are long. What has come on the region's connections is not counted: a node
+ * with one worker handles that at once, and heartbeats must not wait for many turns behind replication. */
 #define TURN_BYTES (32U << 10)
 #define BACKLOG_SHARE 32
 
@@ -81,6 +82,7 @@ static void pass_on(struct hr_worker *worker, uint64_t inbound, struct hr_span p
         worker->dropped += !is_put;
     } else if (is_node_wide) {
         (void)hr_inbox_put(worker->inbox, packet);
+        worker->inbox_peer_bytes += packet.bytes;
         worker->is_woken = true; /* so that this turn handles it */
     } else {
         (void)receive(worker, inbound, packet, now);
@@ -145,11 +147,13 @@ static void note_refutation(struct hr_worker *worker)
 void hr_worker_take_packets(struct hr_worker *worker, struct hr_now now)
 {
     struct hr_span packet;
+    const size_t turn_bytes = TURN_BYTES + worker->inbox_peer_bytes;
     size_t taken = 0;
+    worker->inbox_peer_bytes = 0;
     while (worker->inbox != NULL && hr_inbox_next(worker->inbox, &packet)) {
         note_heard(worker, receive(worker, 0, packet, now));
         taken += packet.bytes;
-        if (taken >= TURN_BYTES + hr_inbox_backlog(worker->inbox) / BACKLOG_SHARE) {
+        if (taken >= turn_bytes + hr_inbox_backlog(worker->inbox) / BACKLOG_SHARE) {
             (void)uv_async_send(&worker->wake); /* fails only for a non-async handle */
             break;
         }

@@ -115,13 +115,15 @@ void hr_handover_receive(struct hr_handover *handover, const struct hr_peer *pee
 void hr_handover_pump(struct hr_handover *handover, struct hr_now now)
 {
     const struct hr_view *view = handover->hand.view;
+    const uint32_t worker_count = handover->hand.holdings->worker_count;
     handover->migration.resume_at = INT64_MAX;
     for (uint32_t i = 0; i < view->peer_count && view->self != HR_NODE_NONE; i++) {
         const struct hr_peer *peer = &view->peers[i];
         if (peer->node == HR_NODE_NONE) {
             continue;
         }
-        for (uint32_t worker = 0; worker < handover->hand.holdings->worker_count; worker++) {
+        for (uint32_t n = 0; n < worker_count; n++) {
+            const uint32_t worker = (handover->replication.first_worker + n) % worker_count;
             if (handover->replication.lent[worker].batch != NULL &&
                 hr_replication_pump(&handover->replication, peer, worker)) {
                 handover->migration.resume_at = now.steady;

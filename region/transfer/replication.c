@@ -185,10 +185,14 @@ static bool is_copied(const struct hr_replication *replication, uint32_t worker)
 
 void hr_replication_release_batches(struct hr_replication *replication)
 {
-    for (uint32_t worker = 0; worker < replication->hand->holdings->worker_count; worker++) {
+    const uint32_t worker_count = replication->hand->holdings->worker_count;
+    for (uint32_t worker = 0; worker < worker_count; worker++) {
         if (replication->lent[worker].batch != NULL && is_copied(replication, worker)) {
             replication->lent[worker].batch = NULL;
         }
+    }
+    if (replication->lent[replication->first_worker].batch == NULL && ++replication->first_worker == worker_count) {
+        replication->first_worker = 0;
     }
 }
 

@@ -13,6 +13,7 @@
 struct hr_replication {
     struct hr_hand *hand;
     const struct hr_migration *migration;
+    uint32_t first_worker; /* its batch goes into the streams first. Workers take turns at this, a batch each */
     struct hr_lent_batch {
         const struct hr_store_batch *batch; /* NULL: none is being replicated */
         uint64_t ticket;

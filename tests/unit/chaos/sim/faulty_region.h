@@ -214,7 +214,7 @@ static void choose(const char *limit, struct hr_span key)
     region.third = NODES - region.owner - region.standby;
 }
 
-static void choose_at(const char *limit, uint32_t owner, uint32_t standby)
+static inline void choose_at(const char *limit, uint32_t owner, uint32_t standby)
 {
     static const char messages[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
     const char *key = messages;
