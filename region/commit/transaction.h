@@ -84,6 +84,7 @@ struct hr_transaction {
     bool was_held_up;           /* an attempt met another hold, or an owner that waits for its store */
     bool has_met_store;         /* an owner has waited for its store, or for a recall */
     hr_ns began_at, asked_at;   /* asked_at: when this attempt sent HOLD to the other owners */
+    hr_ns fell_back_at;
     int64_t delay_ms;
     uint64_t journal_position; /* STORING: it waits for the changes up to here */
     uint32_t next;             /* link of the done queue */

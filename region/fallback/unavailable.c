@@ -70,8 +70,8 @@ static enum silence silence_of(const struct hr_unavailable *fallback, const stru
         return counter->seemed_alive ? SILENCE_UNCLEAR : SILENCE_HARMLESS;
     }
     /* The pause or crash of one node must not deny. So an owner without a copy is busy only if it has sent a heartbeat
-     * after it must have got the request. */
-    const hr_ns since_receipt = now - txn->began_at - fallback->context->config.deadline_ns;
+     * after it must have got the fallback's request. */
+    const hr_ns since_receipt = now - txn->fell_back_at - fallback->context->config.deadline_ns;
     const bool may_be_gone = counter->has_no_copy && !was_heard(fallback, counter->standby, since_receipt, now);
     return may_be_gone ? SILENCE_UNCLEAR : SILENCE_BUSY;
 }
@@ -214,6 +214,7 @@ bool hr_unavailable_ask(struct hr_unavailable *fallback, struct hr_transaction *
     }
     hr_assert(txn->state == HR_TXN_ASKING);
     txn->state = HR_TXN_FALLING_BACK;
+    txn->fell_back_at = now;
     txn->was_admissible = admits;
     txn->fallback_verb = admits ? txn->request.verb : HR_HOLD_PEEK;
     for (uint32_t i = 0; i < txn->counter_count; i++) {

@@ -174,6 +174,28 @@ static void a_pause_of_one_node_denies_nothing(void **state)
     }
 }
 
+/* Node 2 coordinates. The owner misses its HOLD, may send a heartbeat, and pauses before the deadline. */
+static void a_pause_after_a_missed_hold_denies_nothing(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 10; i++) {
+        choose_at("memory", 0, 1);
+        const struct hr_attribute remote = region.params.attributes[0];
+        choose_at("monthly", 2, 1);
+        region.params.attributes[region.params.attribute_count++] = remote;
+        region.admitted = 0;
+        set_busy(0, true);
+        send_requests(2, 1, 1);
+        run_ms(45);
+        region.nodes[0].is_paused = true;
+        set_busy(0, false);
+        run_ms(150);
+        region.nodes[0].is_paused = false;
+        assert_int_equal(await_answers(), 1);
+        run_ms(213);
+    }
+}
+
 static void a_crash_of_one_node_denies_nothing(void **state)
 {
     (void)state;
@@ -220,6 +242,7 @@ int main(void)
         TEST(a_late_owner_decides_in_place_of_a_dead_standby),
         TEST(a_late_owner_decides_a_limit_without_copies),
         TEST(a_pause_of_one_node_denies_nothing),
+        TEST(a_pause_after_a_missed_hold_denies_nothing),
         TEST(a_crash_of_one_node_denies_nothing),
         TEST(the_denial_is_no_strike_and_is_not_counted),
     };
