@@ -39,11 +39,8 @@ void hr_shard_prepare_one(struct hr_shard *shard, struct hr_call *call)
     prepare(shard, call, HR_TOGETHER_MAX);
 }
 
-HR_FLAT void hr_shard_prepare(struct hr_shard *shard, struct hr_call *calls, uint32_t count)
+static void prefetch_prepared(struct hr_shard *shard, const struct hr_call *calls, uint32_t count)
 {
-    for (uint32_t i = 0; i < count && i < HR_TOGETHER_MAX; i++) {
-        prepare(shard, &calls[i], i);
-    }
     if (count <= 1) {
         return; /* a single call gains nothing from a prefetch */
     }
@@ -59,6 +56,14 @@ HR_FLAT void hr_shard_prepare(struct hr_shard *shard, struct hr_call *calls, uin
     }
 }
 
+HR_FLAT void hr_shard_prepare(struct hr_shard *shard, struct hr_call *calls, uint32_t count)
+{
+    for (uint32_t i = 0; i < count && i < HR_TOGETHER_MAX; i++) {
+        prepare(shard, &calls[i], i);
+    }
+    prefetch_prepared(shard, calls, count);
+}
+
 void hr_shard_prepare_except(struct hr_shard *shard, struct hr_call *calls, uint32_t count, struct hr_span params)
 {
     for (uint32_t i = 0; i < count && i < HR_TOGETHER_MAX; i++) {
@@ -66,6 +71,7 @@ void hr_shard_prepare_except(struct hr_shard *shard, struct hr_call *calls, uint
             prepare(shard, &calls[i], i);
         }
     }
+    prefetch_prepared(shard, calls, count);
 }
 
 const struct hr_template *hr_shard_template(const struct hr_shard *shard)

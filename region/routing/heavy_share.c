@@ -4,23 +4,26 @@
 
 #define PARTS 1024U
 
-/* In each step the share loses a quarter of itself, or gains so many parts. From nothing it is whole after a second. */
+/* In a step with a wait the share loses a quarter of itself. After a calm time it gains a part, and this fraction of
+ * itself, in each step: a small share of a flood is much work. From nothing it is whole within a second. */
 #define STEP_NS (4 * HR_NS_PER_MS)
-#define GAINED_PARTS 4U
+#define CALM_NS (100 * HR_NS_PER_MS)
+#define GAIN_DIVISOR 64U
 
 /* A short wait is this fraction of a long one. */
 #define SHORT_WAIT_PARTS 8
 #define SHORT_WAITS_COUNT_NS HR_NS_PER_S
 
-/* Only the first of the steps that have passed had checks, and so may have had waits. */
 static void take_steps(struct hr_heavy_share *share, hr_ns now)
 {
-    uint64_t calm_steps = (uint64_t)((now - share->updated_at) / STEP_NS);
     if (share->has_waited) {
         share->refused_parts += (PARTS - share->refused_parts + 3) / 4;
-        calm_steps--;
+        share->gains_from = share->updated_at + CALM_NS;
     }
-    share->refused_parts -= (uint32_t)hr_min(calm_steps * GAINED_PARTS, (uint64_t)share->refused_parts);
+    hr_ns calm_steps = (now - hr_max(share->updated_at, share->gains_from)) / STEP_NS;
+    for (; calm_steps > 0 && share->refused_parts > 0; calm_steps--) {
+        share->refused_parts -= hr_min((PARTS - share->refused_parts) / GAIN_DIVISOR + 1, share->refused_parts);
+    }
     share->updated_at = now;
     share->has_waited = false;
 }
@@ -36,6 +39,20 @@ void hr_heavy_share_note_wait(struct hr_heavy_share *share, hr_ns wait_ns, hr_ns
     }
     if (wait_ns >= long_ns / SHORT_WAIT_PARTS && now < share->short_waits_count_until) {
         share->has_waited = true;
+    }
+}
+
+void hr_heavy_share_note_slow_answer(struct hr_heavy_share *share)
+{
+    if (share->updated_at < share->short_waits_count_until) {
+        share->has_waited = true;
+    }
+}
+
+void hr_heavy_share_note_denial(struct hr_heavy_share *share)
+{
+    if (!hr_heavy_share_is_whole(share)) {
+        share->short_waits_count_until = share->updated_at + SHORT_WAITS_COUNT_NS;
     }
 }
 

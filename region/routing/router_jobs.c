@@ -121,11 +121,23 @@ void hr_router_wake_by(struct hr_router *router, hr_ns at)
 
 void hr_job_leave_window(struct hr_router *router, struct hr_job *job)
 {
-    if (job->is_in_window) {
-        hr_assert(router->window.used > 0);
-        router->window.used--;
-        job->is_in_window = false;
+    if (!job->is_in_window) {
+        return;
     }
+    hr_assert(router->window.used > 0);
+    router->window.used--;
+    job->is_in_window = false;
+
+    const uint32_t index = hr_job_index(router, job);
+    if (!hr_fair_queue_is_in_flight(&router->queue, index)) {
+        return;
+    }
+    const bool is_denied = job->state == HR_JOB_ANSWERED && job->verdict == HR_VERDICT_RESULT &&
+                           !hr_is_admission(hr_buffer_bytes(&router->buffers, job->answer));
+    if (is_denied && hr_fair_queue_is_entry_heaviest(&router->queue, index)) {
+        hr_heavy_share_note_denial(&router->heavy_share);
+    }
+    hr_fair_queue_end_flight(&router->queue, index, is_denied);
 }
 
 /* A result is quick within a quarter of the deadline. One after the deadline was reached without a silent node, and
@@ -138,9 +150,13 @@ void hr_job_note_result(struct hr_router *router, const struct hr_job *job, hr_n
     }
     if (took_ns <= job->first_wait_ns / 4) {
         hr_call_window_grow(&router->window);
-    } else {
-        hr_call_window_shrink(&router->window);
+        return;
     }
+    if (!hr_heavy_share_is_whole(&router->heavy_share)) { /* else an owner may only have paused */
+        hr_call_window_trim(&router->window);
+    }
+    hr_call_window_shrink(&router->window);
+    hr_heavy_share_note_slow_answer(&router->heavy_share);
 }
 
 void hr_gather_begin_part(struct hr_router *router, struct hr_gather *gather)
@@ -173,7 +189,6 @@ void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const st
 {
     static const struct hr_span no_room = {"RESOURCE_EXHAUSTED: no room for an answer", 41};
     hr_assert(job->state != HR_JOB_ANSWERED && job->state != HR_JOB_OVER);
-    hr_job_leave_window(router, job);
     job->state = HR_JOB_ANSWERED;
     job->verdict = verdict;
     hr_buffer_free(&router->buffers, &job->params);
@@ -182,6 +197,7 @@ void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const st
         job->verdict = HR_VERDICT_FAULT;
         (void)hr_buffer_store(&router->buffers, no_room, &job->answer); /* freeing the params made room */
     }
+    hr_job_leave_window(router, job);
     if (job->hops > 0) {
         job->target = job->origin;
         hr_job_put_out(router, job);
@@ -229,6 +245,7 @@ void hr_job_give_up_on_target(struct hr_router *router, struct hr_job *job, hr_n
 {
     hr_assert(job->state == HR_JOB_ASKING && job->hops == 0);
     router->counts.silent++;
+    hr_silent_node_note_timeout(&router->silent_node, &router->config.places, job->target, now);
     if (job->tried.count == (job->method == HR_METHOD_CHECK ? HR_TRIED_MAX : 1)) {
         hr_job_fail(router, job, HR_CODE_DEADLINE_EXCEEDED, "the nodes that own its counters did not answer in time");
         return;

@@ -49,14 +49,27 @@ uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params
 
 /* --- the window --- */
 
-bool hr_router_may_begin_check(const struct hr_router *router)
+/* Keys that are not known cost a second decoding, which is worth it only once checks wait. */
+bool hr_router_needs_keys(const struct hr_router *router, bool are_known)
 {
-    return router->queue.count == 0 && hr_call_window_has_room(&router->window);
+    if (router->queue.count > 0 || !hr_call_window_has_room(&router->window)) {
+        return true;
+    }
+    return are_known && !router->config.is_one_process &&
+           (router->window.used >= HR_FAIR_FIRST_PLACES || !hr_heavy_share_is_whole(&router->heavy_share));
 }
 
-void hr_job_enter_window(struct hr_router *router, struct hr_job *job)
+bool hr_router_may_begin_check(const struct hr_router *router, const struct hr_fair_keys *keys)
+{
+    return hr_call_window_has_room(&router->window) && hr_fair_queue_may_pass(&router->queue, keys);
+}
+
+void hr_job_enter_window(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys)
 {
     hr_assert(job->hops == 0 && !job->is_in_window && hr_call_window_has_room(&router->window));
+    if (keys != NULL) {
+        hr_fair_queue_pass(&router->queue, hr_job_index(router, job), keys);
+    }
     job->needs_window = false;
     job->is_in_window = true;
     router->window.used++;
@@ -132,7 +145,8 @@ void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_
 
 bool hr_router_may_begin_queued(const struct hr_router *router)
 {
-    return router->queue.count > 0 && hr_call_window_has_room(&router->window);
+    return router->queue.count > 0 && hr_call_window_has_room(&router->window) &&
+           hr_fair_queue_next(&router->queue) != NULL;
 }
 
 void hr_router_begin_queued(struct hr_router *router)
@@ -140,7 +154,7 @@ void hr_router_begin_queued(struct hr_router *router)
     while (hr_router_may_begin_queued(router)) {
         struct hr_job *job = &router->jobs[hr_fair_queue_pop(&router->queue)];
         hr_assert(job->state == HR_JOB_QUEUED);
-        hr_job_enter_window(router, job);
+        hr_job_enter_window(router, job, NULL);
         hr_job_make_ready(router, job);
     }
 }
@@ -157,9 +171,17 @@ static hr_ns long_wait_ns(const struct hr_router *router)
     return queued_ns_max(router) / SHED_PARTS;
 }
 
+/* A flow that waits only for more places of its own is no sign of an overload, if the window could hold all of it. */
 static hr_ns queue_wait_ns(const struct hr_router *router, hr_ns now)
 {
-    return router->queue.count > 0 ? now - hr_fair_queue_oldest_at(&router->queue) : 0;
+    if (router->queue.count == 0) {
+        return 0;
+    }
+    if (hr_fair_queue_oldest_flow_length(&router->queue) >= hr_call_window_size_max(&router->window)) {
+        return now - hr_fair_queue_oldest_at(&router->queue);
+    }
+    const struct hr_fair_entry *next = hr_fair_queue_next(&router->queue);
+    return next != NULL ? now - next->queued_at : 0;
 }
 
 static bool is_queue_slow(const struct hr_router *router, hr_ns now)
@@ -172,7 +194,7 @@ static bool is_queue_slow(const struct hr_router *router, hr_ns now)
 static bool is_shedding(struct hr_router *router, hr_ns now)
 {
     hr_ns wait_ns = router->read_wait_ns;
-    if (router->queue.turn_count > 1) {
+    if (hr_fair_queue_is_contended(&router->queue)) {
         wait_ns = hr_max(wait_ns, queue_wait_ns(router, now));
     }
     hr_heavy_share_note_wait(&router->heavy_share, wait_ns, long_wait_ns(router), now);
@@ -235,11 +257,18 @@ bool hr_router_may_unblock(const struct hr_router *router, uint32_t promised)
 
 /* --- time --- */
 
+/* While the heaviest keys are refused on arrival, their queued checks do not stay for long either. */
 static hr_ns oldest_expires_at(const struct hr_router *router)
 {
-    return hr_fair_queue_oldest_at(&router->queue) + queued_ns_max(router);
+    const struct hr_fair_queue *queue = &router->queue;
+    const hr_ns queued_at = hr_fair_queue_oldest_at(queue);
+    const bool is_shed = router->refused_at >= queued_at && !hr_heavy_share_is_whole(&router->heavy_share) &&
+                         hr_fair_queue_is_entry_heaviest(queue, queue->oldest);
+    return queued_at + (is_shed ? long_wait_ns(router) : queued_ns_max(router));
 }
 
+/* A window that has shrunk has slow owners rather than dead ones, and more checks would only make them slower. So an
+ * overdue check then keeps its place there, and only ceases to hold up its own flow. */
 static void free_overdue_places(struct hr_router *router, hr_ns now)
 {
     router->window_wake_at = INT64_MAX;
@@ -248,18 +277,14 @@ static void free_overdue_places(struct hr_router *router, hr_ns now)
         if (!job->is_in_window || job->first_wait_ns == 0) {
             continue;
         }
-        if (now >= leaves_window_at(router, job)) {
-            hr_job_leave_window(router, job);
-        } else {
+        if (now < leaves_window_at(router, job)) {
             router->window_wake_at = hr_min(router->window_wake_at, leaves_window_at(router, job));
+        } else if (!hr_call_window_has_shrunk(&router->window)) {
+            hr_job_leave_window(router, job);
+        } else if (hr_fair_queue_is_in_flight(&router->queue, hr_job_index(router, job))) {
+            hr_fair_queue_end_flight(&router->queue, hr_job_index(router, job), false);
         }
     }
-}
-
-/* A window that has shrunk has slow owners rather than dead ones. More checks would only make them slower. */
-static hr_ns frees_places_at(const struct hr_router *router)
-{
-    return hr_call_window_has_shrunk(&router->window) ? INT64_MAX : router->window_wake_at;
 }
 
 void hr_router_tick_queue(struct hr_router *router, hr_ns now)
@@ -269,12 +294,12 @@ void hr_router_tick_queue(struct hr_router *router, hr_ns now)
         hr_assert(job->state == HR_JOB_QUEUED);
         hr_job_refuse(router, job, now);
     }
-    if (router->queue.count > 0 && now >= frees_places_at(router)) {
+    if (router->queue.count > 0 && now >= router->window_wake_at) {
         free_overdue_places(router, now);
     }
 }
 
 hr_ns hr_router_queue_deadline(const struct hr_router *router)
 {
-    return router->queue.count == 0 ? INT64_MAX : hr_min(oldest_expires_at(router), frees_places_at(router));
+    return router->queue.count == 0 ? INT64_MAX : hr_min(oldest_expires_at(router), router->window_wake_at);
 }

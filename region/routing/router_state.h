@@ -20,6 +20,7 @@
 #include "region/routing/heavy_share.h"
 #include "region/routing/route.h"
 #include "region/routing/router.h"
+#include "region/routing/silent_node.h"
 #include "rpc/api/params.h"
 
 /* Outgoing jobs are hashed into this many lists by target, and answers by connection. */
@@ -63,6 +64,7 @@ struct hr_job {
     uint64_t origin, origin_id;             /* remote: the origin, and its id for the call */
     uint64_t target;                        /* the member that its call or answer goes to */
     struct hr_tried tried;
+    uint64_t skipped;              /* a member of a node that it is routed around without a call (silent_node.h) */
     uint64_t via;                  /* remote: the sender */
     struct hr_asker asker;         /* of a client's request */
     uint32_t gather;               /* index of its check_many; HR_ROUTER_NONE: it is no part of one */
@@ -115,6 +117,7 @@ struct hr_router {
     struct hr_fair_queue queue; /* of `jobs` */
     hr_ns window_wake_at;       /* no place in the window is overdue before this */
     struct hr_heavy_share heavy_share;
+    struct hr_silent_node silent_node;
     hr_ns read_wait_ns;
     hr_ns refused_at; /* the last time for overload */
     struct hr_earlier_order order;
@@ -188,10 +191,12 @@ void hr_job_refuse(struct hr_router *router, struct hr_job *job, hr_ns now);
 /* How many more of the clients' checks with params of this size may be accepted. */
 uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params_bytes);
 
-/* True if a new check need not queue. It then takes its place with enter_window, and calls begin_timing once it has a
+/* While few checks are in flight, a new one begins whatever its keys are. Otherwise it must queue, unless it may_begin.
+ * It takes its place with enter_window, with its keys if they were needed, and calls begin_timing once it has a
  * deadline. */
-bool hr_router_may_begin_check(const struct hr_router *router);
-void hr_job_enter_window(struct hr_router *router, struct hr_job *job);
+bool hr_router_needs_keys(const struct hr_router *router, bool are_known);
+bool hr_router_may_begin_check(const struct hr_router *router, const struct hr_fair_keys *keys);
+void hr_job_enter_window(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys);
 void hr_job_begin_timing(struct hr_router *router, struct hr_job *job, hr_ns now);
 
 /* Leaves out a counter that all requests share, since it does not tell a flood from the others. */

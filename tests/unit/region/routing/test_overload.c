@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "region/partition.h"
+#include "region/routing/silent_node.h"
 #include "tests/lib/limiter_fixture.h"
 #include "tests/lib/route_sim.h"
 
@@ -20,20 +21,26 @@ static const struct sim_net quick = {.delay_min = MS(1), .delay_max = MS(1)};
 /* Answers take more than a quarter of the deadline, so the window shrinks to 64: 8,000 checks a second. */
 static const struct sim_net slow = {.delay_min = MS(4), .delay_max = MS(4)};
 
-static struct sim *open_region(struct sim_net net)
+static struct sim *open_region_with(struct sim_net net, enum hr_on_unavailable on_unavailable)
 {
     static const struct hr_span user = {"user", 4};
     const struct hr_limit limit = {.name = HR_SPAN("hourly"),
                                    .key = &user,
                                    .key_count = 1,
                                    .rule = {.algorithm = HR_QUOTA, .unit = HR_HOUR, .capacity = CAPACITY},
-                                   .durability = HR_MEMORY};
+                                   .durability = HR_MEMORY,
+                                   .on_unavailable = on_unavailable};
     struct sim *sim = sim_open(1, 3, &limit, 1, net);
     for (uint32_t partition = 0; partition < HR_PARTITIONS; partition++) {
         sim_own(sim, partition, 1 + partition % 2);
     }
     sim_allow_refusals(sim);
     return sim;
+}
+
+static struct sim *open_region(struct sim_net net)
+{
+    return open_region_with(net, HR_UNAVAILABLE_LOCAL);
 }
 
 static uint32_t check_as(struct sim *sim, uint32_t user)
@@ -282,6 +289,75 @@ static void checks_with_a_long_deadline_do_not_hold_up_the_others(void **state)
     sim_close(sim);
 }
 
+/* Returns how many calls node 0 makes for so many checks, all of which are answered. */
+static uint64_t calls_for(struct sim *sim, const char *attributes, uint32_t count)
+{
+    const uint64_t sent = hr_router_counts(sim_router(sim, 0)).sent;
+    for (uint32_t i = 0; i < count; i++) {
+        (void)sim_check(sim, 0, attributes, 1, false);
+    }
+    sim_run(sim, MS(100));
+    assert_true(sim_request(sim, sim_request_count(sim) - 1)->is_answered);
+    return hr_router_counts(sim_router(sim, 0)).sent - sent;
+}
+
+static void a_dead_owner_is_skipped_after_many_timeouts_until_it_is_heard(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    char to_dead[32], to_living[32];
+    crash_an_owner(sim, to_dead, to_living);
+    assert_int_equal(calls_for(sim, to_dead, HR_SILENT_NODE_TIMEOUTS - 1), HR_SILENT_NODE_TIMEOUTS - 1);
+    assert_int_equal(calls_for(sim, to_dead, 2), 2);
+    assert_int_equal(calls_for(sim, to_dead, 20), 0);
+    assert_int_equal(calls_for(sim, to_living, 20), 20);
+    for (uint32_t i = 0; i < sim_request_count(sim); i++) {
+        assert_true(!sim_request(sim, i)->is_fault && sim_request(sim, i)->decision.allowed);
+    }
+
+    sim_restart(sim, 2);
+    assert_int_equal(calls_for(sim, to_dead, 20), 20);
+    assert_true(is_admitted_exactly(sim_request(sim, sim_request_count(sim) - 1)));
+    sim_close(sim);
+}
+
+/* It may only have paused. */
+static void an_owner_is_never_skipped_if_the_fallback_would_deny(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region_with(quick, HR_UNAVAILABLE_DENY);
+    char to_dead[32], to_living[32];
+    crash_an_owner(sim, to_dead, to_living);
+    assert_int_equal(calls_for(sim, to_dead, 100), 100);
+    assert_int_equal(calls_for(sim, to_dead, 100), 100);
+    sim_close(sim);
+}
+
+static void a_spent_key_among_others_does_not_fill_the_window(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    (void)sim_check(sim, 0, FLOODER, CAPACITY, false);
+    sim_run(sim, MS(10));
+    const uint32_t first = sim_request_count(sim);
+    const uint64_t sent = hr_router_counts(sim_router(sim, 0)).sent;
+    for (uint32_t i = 0; i < 60; i++) {
+        for (uint32_t k = 0; k < 10; k++) {
+            (void)sim_check(sim, 0, FLOODER, 1, false);
+        }
+        (void)check_as(sim, i);
+    }
+    assert_in_range(hr_router_counts(sim_router(sim, 0)).sent - sent, 60 + 8, 60 + 40);
+
+    sim_run(sim, MS(20)); /* its places double in each round trip */
+    for (uint32_t i = 0; i < 660; i++) {
+        const struct sim_request *request = sim_request(sim, first + i);
+        assert_true(request->is_answered && !request->is_fault);
+        assert_int_equal(request->decision.allowed, i % 11 == 10);
+    }
+    sim_close(sim);
+}
+
 /* These floods have several keys. The last request is not part of them. */
 #define FLOODERS 8U
 static const char *const requests[FLOODERS + 1] = {"user=0 ip=0", "user=1 ip=1", "user=2 ip=2",
@@ -338,7 +414,7 @@ static void a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not(void
     sim_run(sim, MS(10));
     sim_set_net(sim, (struct sim_net){.delay_min = MS(8), .delay_max = MS(8)});
     for (uint32_t i = 0; i < WINDOW_MAX; i++) { /* each takes a coordinator for 16 ms */
-        (void)sim_check(sim, 1, requests[i % FLOODERS], 1, false);
+        (void)sim_check(sim, 1, requests[i * FLOODERS / WINDOW_MAX], 1, false);
     }
     sim_set_net(sim, quick);
     const uint32_t check = sim_check(sim, 0, requests[FLOODERS], 1, false),
@@ -419,6 +495,25 @@ static void a_window_that_has_shrunk_keeps_its_places_until_the_answers(void **s
     sim_close(sim);
 }
 
+static void a_window_that_has_shrunk_refuses_no_key_for_a_dead_owner_while_it_has_room(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(slow);
+    for (uint32_t i = 0; i < 400; i++) {
+        (void)check_as(sim, i);
+    }
+    sim_run(sim, MS(100));
+    char to_dead[32], to_living[32];
+    crash_an_owner(sim, to_dead, to_living);
+    sim_set_min_deadline(sim, 0, HR_STRICT_DEADLINE_NS);
+    for (uint32_t i = 0; i < 50; i++) {
+        (void)sim_check(sim, 0, to_dead, 1, false);
+        (void)sim_check(sim, 0, to_living, 1, false);
+    }
+    assert_none_refused(sim);
+    sim_close(sim);
+}
+
 /* Node 1 is alive, and waits for node 2 as the coordinator. */
 static void a_dead_second_owner_is_no_overload(void **state)
 {
@@ -466,11 +561,15 @@ int main(void)
         cmocka_unit_test(a_check_many_in_a_flood_is_answered_in_time),
         cmocka_unit_test(a_busy_key_is_not_refused_for_the_line_of_another),
         cmocka_unit_test(checks_with_a_long_deadline_do_not_hold_up_the_others),
+        cmocka_unit_test(a_dead_owner_is_skipped_after_many_timeouts_until_it_is_heard),
+        cmocka_unit_test(an_owner_is_never_skipped_if_the_fallback_would_deny),
+        cmocka_unit_test(a_spent_key_among_others_does_not_fill_the_window),
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood_that_takes_all_coordinators),
         cmocka_unit_test(a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not),
         cmocka_unit_test(a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end),
         cmocka_unit_test(a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all),
         cmocka_unit_test(a_window_that_has_shrunk_keeps_its_places_until_the_answers),
+        cmocka_unit_test(a_window_that_has_shrunk_refuses_no_key_for_a_dead_owner_while_it_has_room),
         cmocka_unit_test(a_dead_second_owner_is_no_overload),
         cmocka_unit_test(a_short_stall_refuses_no_busy_key),
     };
