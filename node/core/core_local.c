@@ -125,9 +125,10 @@ static void finish(struct hr_core *core, const struct hr_request_id *id, const s
 static void await_coordinator(struct hr_core *core, const struct hr_local_job *local, struct hr_now now)
 {
     const struct hr_touches *touches = local->coordinator.touches;
-    bool falls_back = local->coordinator.unanswered.members[0] != 0 || local->coordinator.skipped != 0;
+    bool falls_back = local->coordinator.unanswered.members[0] != 0;
     for (uint32_t i = 0; i < touches->count; i++) {
-        falls_back |= hr_core_place_for(core, touches->at[i].counter, now).kind == HR_PLACE_NOBODY;
+        const struct hr_place place = hr_core_place_for(core, touches->at[i].counter, now);
+        falls_back |= place.kind == HR_PLACE_NOBODY || hr_place_is_at_node_of(&place, local->coordinator.skipped);
     }
     hr_router_await_coordinator(core->router, local->job, falls_back, now.steady);
 }

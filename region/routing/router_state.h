@@ -55,6 +55,7 @@ struct hr_job {
     bool is_coordinated;  /* LOCAL: the coordinator has it, and notes its execution */
     bool takes_compact;   /* remote: as in hr_wire_call */
     bool has_looked_back; /* for its id, at its earlier anchor */
+    bool asks_standby;    /* ASKING: in place of the anchor's owner */
     bool was_returned;    /* a call has come back without a decision */
     struct hr_buffer params, answer;
     hr_ns deadline, resume_at, defer_until; /* deadline 0: not started */

@@ -3,7 +3,8 @@
  *
  * Until the failover, each check for a dead owner waits for its deadline, and leaves a doubt in the journal. That costs
  * several decisions, so a crash under load would be an overload. The breaker opens after many calls have timed out
- * while the node also missed its heartbeats. It closes as soon as the node is heard again.
+ * while the node also missed its heartbeats. It closes as soon as the node is heard again, or after an ownership
+ * lease, when a dead node owns nothing any more. It remembers one node: that of the last timeout.
  *
  * Thread: the caller's. Pure. Time: supplied. */
 #ifndef HR_REGION_ROUTING_SILENT_NODE_H
@@ -20,7 +21,7 @@
 /* Zero-filled, it is closed. */
 struct hr_silent_node {
     uint64_t member;   /* of the last timeout */
-    uint32_t timeouts; /* since a silent node was last heard */
+    uint32_t timeouts; /* since it last closed */
     hr_ns timed_out_at;
 };
 

@@ -2,11 +2,17 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "storage/format/reply_segment.h"
 #include "storage/format/snapshots.h"
 
 /* One step reads this much of a batch, of which little may be for the peer. */
 #define STEP_BYTES (64U << 10)
+
+/* What a node may have unacknowledged at all its peers together, which is about what they have at it. It fits into a
+ * ring between workers. The least for one peer is a queue that is short enough for hand-overs. */
+#define IN_FLIGHT_BYTES (592U << 10)
+#define PEER_IN_FLIGHT_BYTES_MIN (40U << 10)
 
 /* --- sending --- */
 
@@ -143,10 +149,22 @@ static bool has_unsent(const struct hr_replication *replication, const struct hr
            replication->copying[worker][peer->slot].offset < replication->lent[worker].batch->bytes;
 }
 
-/* One operation may produce a segment, in two messages at worst, with slot leases before and after it. */
-static bool has_copy_room(const struct hr_stream *stream)
+/* Requests wait for a partition that is being handed over, so that must not wait behind copies. */
+static size_t in_flight_bytes_max(const struct copy *copy)
 {
-    return stream->bytes_max - hr_stream_used(stream) >= HR_COPY_MESSAGES * (size_t)HR_STREAM_MESSAGE_BYTES_MAX &&
+    const struct hr_migration_peer *to = &copy->migration->peers[copy->peer->slot];
+    if (to->out.is_active || !to->has_given) {
+        return PEER_IN_FLIGHT_BYTES_MIN;
+    }
+    return hr_max(IN_FLIGHT_BYTES / copy->hand->view->peer_count, PEER_IN_FLIGHT_BYTES_MIN);
+}
+
+/* One operation may produce a segment, in two messages at worst, with slot leases before and after it. */
+static bool has_copy_room(const struct copy *copy)
+{
+    const struct hr_stream *stream = &copy->hand->streams[copy->peer->slot];
+    return hr_stream_used(stream) <= in_flight_bytes_max(copy) &&
+           stream->bytes_max - hr_stream_used(stream) >= HR_COPY_MESSAGES * (size_t)HR_STREAM_MESSAGE_BYTES_MAX &&
            stream->next - stream->first <= HR_STREAM_MESSAGES_MAX - HR_COPY_MESSAGES - 1;
 }
 
@@ -158,8 +176,7 @@ bool hr_replication_pump(struct hr_replication *replication, const struct hr_pee
     const size_t first = copy.progress->offset;
     bool is_paused = false;
     hr_hand_clear_snapshots(copy.hand);
-    while (!is_paused && is_awaited(peer) && has_unsent(replication, peer, worker) &&
-           has_copy_room(&copy.hand->streams[peer->slot]) &&
+    while (!is_paused && is_awaited(peer) && has_unsent(replication, peer, worker) && has_copy_room(&copy) &&
            hr_batch_next(replication->lent[worker].batch, &copy.progress->offset, &op)) {
         copy_op(&copy, &op);
         is_paused = copy.progress->offset - first >= STEP_BYTES;

@@ -213,6 +213,31 @@ static void a_crash_of_one_node_denies_nothing(void **state)
     assert_int_equal(await_answers(), 60);
 }
 
+/* Only node 2 has had the timeouts after which a worker skips the owner. */
+static void the_standby_repeats_an_answer_of_a_skipped_owner(void **state)
+{
+    (void)state;
+    choose_at("monthly", 0, 1);
+    const struct hr_params without_id = region.params;
+    region.params.id = HR_SPAN("first");
+    region.params.id_ttl_ms = 5000;
+    region.params.present |= HR_PARAM_BIT(HR_PARAM_ID) | HR_PARAM_BIT(HR_PARAM_ID_TTL_MS);
+    const struct hr_params with_id = region.params;
+    assert_int_equal(ask_for(2, 1), 1);
+    const uint64_t first_answer = region.last_hash;
+    run_ms(200);
+
+    crash(0);
+    run_ms(300);
+    region.params = without_id;
+    assert_int_equal(ask_for(2, 100), 100);
+    region.params = with_id;
+    send_requests(2, 1, 1);
+    run_ms(5);
+    assert_int_equal(region.answered, region.asked);
+    assert_int_equal(region.last_hash, first_answer);
+}
+
 static void the_denial_is_no_strike_and_is_not_counted(void **state)
 {
     (void)state;
@@ -244,6 +269,7 @@ int main(void)
         TEST(a_pause_of_one_node_denies_nothing),
         TEST(a_pause_after_a_missed_hold_denies_nothing),
         TEST(a_crash_of_one_node_denies_nothing),
+        TEST(the_standby_repeats_an_answer_of_a_skipped_owner),
         TEST(the_denial_is_no_strike_and_is_not_counted),
     };
     int failed = 0;

@@ -315,6 +315,9 @@ static void a_dead_owner_is_skipped_after_many_timeouts_until_it_is_heard(void *
         assert_true(!sim_request(sim, i)->is_fault && sim_request(sim, i)->decision.allowed);
     }
 
+    sim_run(sim, MS(1000));
+    assert_int_equal(calls_for(sim, to_dead, 40), 40);
+    assert_int_equal(calls_for(sim, to_dead, 20), 0);
     sim_restart(sim, 2);
     assert_int_equal(calls_for(sim, to_dead, 20), 20);
     assert_true(is_admitted_exactly(sim_request(sim, sim_request_count(sim) - 1)));
