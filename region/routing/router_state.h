@@ -192,9 +192,9 @@ void hr_job_refuse(struct hr_router *router, struct hr_job *job, hr_ns now);
 /* How many more of the clients' checks with params of this size may be accepted. */
 uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params_bytes);
 
-/* While few checks are in flight, a new one begins whatever its keys are. Otherwise it must queue, unless it may_begin.
- * It takes its place with enter_window, with its keys if they were needed, and calls begin_timing once it has a
- * deadline. */
+/* If needs_keys is false, a new check begins at once. If it is true, may_begin_check says whether it begins or queues.
+ * A check that begins calls enter_window, with its keys or NULL if they were not needed, and then begin_timing once it
+ * has a deadline. */
 bool hr_router_needs_keys(const struct hr_router *router, bool are_known);
 bool hr_router_may_begin_check(const struct hr_router *router, const struct hr_fair_keys *keys);
 void hr_job_enter_window(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys);

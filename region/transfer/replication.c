@@ -9,8 +9,8 @@
 /* One step reads this much of a batch, of which little may be for the peer. */
 #define STEP_BYTES (64U << 10)
 
-/* What a node may have unacknowledged at all its peers together, which is about what they have at it. It fits into a
- * ring between workers. The least for one peer is a queue that is short enough for hand-overs. */
+/* The unacknowledged bytes that a node may have sent to all its peers. It receives about as many, and they must fit
+ * into a ring between workers. One peer's minimum is small enough not to delay a hand-over. */
 #define IN_FLIGHT_BYTES (592U << 10)
 #define PEER_IN_FLIGHT_BYTES_MIN (40U << 10)
 
