@@ -34,6 +34,7 @@ struct hr_peer {
     hr_ns met_at;     /* its first heartbeat after a silence or a restart */
     hr_ns contact_at; /* its last heartbeat that said that it hears this node; negative: never */
     hr_ns contact_since;
+    hr_ns own_pause_ns;          /* how long this node itself was paused between contact_at and its last tick */
     hr_ns heartbeat_at, push_at; /* when it may next be sent a heartbeat, and the map */
     /* from its last heartbeat (struct hr_heartbeat) */
     uint64_t cluster_id, version;

@@ -122,6 +122,75 @@ static void a_node_that_has_stalled_takes_nobody_for_dead(void **state)
     assert_int_equal(await_answers(), 0);
 }
 
+/* Node 2 reads its clients' requests before any heartbeat, and the others resume a little later. */
+static uint32_t ask_after_a_pause_of_all(uint32_t pause_ms)
+{
+    for (uint32_t i = 0; i < NODES; i++) {
+        region.nodes[i].is_paused = true;
+    }
+    run_ms(pause_ms);
+
+    region.admitted = 0;
+    region.nodes[2].is_paused = false;
+    send_requests(2, 10, 1);
+    take_effects(&region.nodes[2]);
+    run_ms(45);
+    region.nodes[0].is_paused = region.nodes[1].is_paused = false;
+    return await_answers();
+}
+
+static void a_pause_of_all_nodes_reopens_no_limit(void **state)
+{
+    (void)state;
+    static const char *const limits[] = {"monthly", "hourly", "memory"};
+    for (uint32_t i = 0; i < 3; i++) {
+        choose_at(limits[i], 0, 1);
+        spend(i == 0 ? 3000 : 100);
+        for (uint32_t pause_ms = 300; pause_ms <= 1200; pause_ms *= 2) {
+            assert_int_equal(ask_after_a_pause_of_all(pause_ms), 0);
+            run_ms(1013);
+        }
+    }
+}
+
+static void a_pause_of_the_survivors_of_a_crash_reopens_no_limit(void **state)
+{
+    (void)state;
+    choose_at("hourly", 0, 1);
+    spend(100);
+    crash(0);
+    run_ms(300);
+    assert_int_equal(ask_after_a_pause_of_all(600), 0);
+}
+
+/* The others have evicted it meanwhile. It reads its clients' requests before their heartbeats. */
+static void a_node_that_resumes_admits_only_what_is_left(void **state)
+{
+    (void)state;
+    choose_at("hourly", 0, 1);
+    spend(100);
+    region.nodes[2].is_paused = true;
+    run_ms(3000);
+
+    region.admitted = 0;
+    region.nodes[2].is_paused = false;
+    send_requests(2, 10, 1);
+    choose_at("monthly", 0, 1);
+    send_requests(2, 3, 1);
+    take_effects(&region.nodes[2]);
+    assert_int_equal(await_answers(), 3);
+}
+
+static void a_pause_does_not_revive_dead_nodes(void **state)
+{
+    (void)state;
+    choose_at("hourly", 0, 1);
+    crash(0);
+    crash(1);
+    run_ms(600);
+    assert_int_equal(ask_after_a_pause_of_all(600), 10);
+}
+
 static void a_standby_is_asked_again_after_it_was_late(void **state)
 {
     (void)state;
@@ -263,6 +332,10 @@ int main(void)
         cmocka_unit_test(a_silent_node_leaves_the_retry_budget_of_others),
         TEST(no_allowance_while_one_is_dead_and_the_other_busy),
         TEST(a_node_that_has_stalled_takes_nobody_for_dead),
+        TEST(a_pause_of_all_nodes_reopens_no_limit),
+        TEST(a_pause_of_the_survivors_of_a_crash_reopens_no_limit),
+        TEST(a_node_that_resumes_admits_only_what_is_left),
+        TEST(a_pause_does_not_revive_dead_nodes),
         TEST(a_standby_is_asked_again_after_it_was_late),
         TEST(a_late_owner_decides_in_place_of_a_dead_standby),
         TEST(a_late_owner_decides_a_limit_without_copies),
