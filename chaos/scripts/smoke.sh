@@ -707,6 +707,12 @@ kinds=twice,step-wall,disk-slow,disk-full,stop,disk-hang,narrow,cut-one-way,drif
 # Busy owners and standbys were taken for dead, so spent limits got fresh allowances.
 found --seed 1 --regions 1 --nodes 3 --lasts 28s --rps 200 --workload customers --keys 200 --flush 100ms \
     --limits chaos/defects/overload.yaml --schedule chaos/defects/overload.txt
+# An overloaded owner's refusal arrives after the standby was asked, which admits the check. Usage stayed `exact`.
+printf '%s\n' "3965 67 cut eu-1 eu-2" "4177 279 cut eu eu-1" "10403 4478 loss eu eu-1 220617" \
+    "20507 19493 dead-flow eu-2 eu-1" "22586 84 cut eu-2 eu" "23744 454 cut eu-2 eu-1" "26975 355 cut eu-2 eu-1" \
+    "27892 2103 overload eu-1 5485" >"$folder/schedule"
+"$chaos" sim --workload mixed --seed 106522979085400 --regions 1 --nodes 2 --workers 3 --rps 5000 --lasts 50s \
+    --keys 100 --layout single-owner --limits chaos/defects/shared.yaml --schedule "$folder/schedule"
 
 # A denial for presumed usage lost its mark on the way from one worker to another.
 echo "limits: [{name: q, key: customer, quota: 300/month, scope: global, cap: loose}]" >"$folder/limits.yaml"

@@ -296,14 +296,6 @@ static bool is_check_out_of_time(const struct hr_job *job, hr_ns now)
     return job->method == HR_METHOD_CHECK && job->hops == 0 && now >= job->defer_until;
 }
 
-static void refuse_blocked(struct hr_router *router, struct hr_job *job, struct hr_now now)
-{
-    if (job->tried.count > 0 && hr_job_find_charges(router, job, now)) {
-        hr_router_mark_lost_request(router);
-    }
-    hr_job_refuse(router, job, now.steady);
-}
-
 /* Takes the jobs that have waited too long for a coordinator out of the list. */
 static void tick_blocked(struct hr_router *router, struct hr_job_list *list, struct hr_now now)
 {
@@ -315,7 +307,7 @@ static void tick_blocked(struct hr_router *router, struct hr_job_list *list, str
         if (now.steady < job->resume_at) {
             hr_job_push(router, list, job);
         } else if (job->may_be_refused || is_check_out_of_time(job, now.steady)) {
-            refuse_blocked(router, job, now);
+            hr_job_refuse(router, job, now.steady);
         } else {
             hr_job_defer_or_return(router, job, "too many multi-node requests are in flight", now.steady);
         }

@@ -1,6 +1,8 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "limiter/fallback/fallback.h"
+#include "limiter/memory/estimates.h"
 #include "region/routing/router_state.h"
 #include "rpc/api/compact.h"
 
@@ -216,8 +218,36 @@ void hr_job_answer(struct hr_router *router, struct hr_job *job, struct hr_span 
     hr_job_answer_pieces(router, job, &text, verdict);
 }
 
+bool hr_job_find_charges(struct hr_router *router, const struct hr_job *job)
+{
+    struct hr_fault fault;
+    if (job->method != HR_METHOD_CHECK ||
+        !hr_params_decode(job->method, hr_buffer_bytes(&router->buffers, job->params), &router->params, &fault) ||
+        router->params.peek) {
+        return false;
+    }
+    const struct hr_request request = hr_params_request(&router->params, 0);
+    return hr_limiter_touches(router->config.limiter, &request, &router->touches) == HR_OK;
+}
+
+void hr_router_mark_lost_request(struct hr_router *router)
+{
+    struct hr_limiter *limiter = router->config.limiter;
+    for (uint32_t i = 0; i < router->touches.count; i++) {
+        const struct hr_touch *touch = &router->touches.at[i];
+        if (hr_limiter_is_billed(limiter, touch->name)) {
+            hr_estimates_mark_counter(hr_limiter_estimates(limiter), touch->counter, HR_CAUSE_LOST_REQUEST);
+        }
+    }
+}
+
 void hr_job_fail(struct hr_router *router, struct hr_job *job, enum hr_code code, const char *error_text)
 {
+    /* Callers take a refused check as not charged, but the silent member may have admitted it. */
+    if (code == HR_CODE_RESOURCE_EXHAUSTED && job->tried.count > 0 && hr_job_find_charges(router, job)) {
+        hr_router_mark_lost_request(router);
+    }
+
     struct hr_fault fault;
     hr_fault_set(&fault, code, error_text);
     char text[HR_CODE_BYTES_MAX + 2 + HR_FAULT_BYTES_MAX];

@@ -102,12 +102,12 @@ static void ask_again(struct hr_router *router, struct hr_job *job, hr_ns now)
 }
 
 /* Answers a check that was sent twice, and whose second call may still be in flight. If that admits it too, the journal
- * undoes one charge. But if this answer is a denial, the second call's charge stays (docs/internals/adr/0066). */
+ * undoes one charge. But after a denial or an error, the second call's charge stays (docs/internals/adr/0066). */
 static void answer_before_second_call(struct hr_router *router, struct hr_job *job, const struct hr_pieces *bytes,
-                                      struct hr_now now)
+                                      enum hr_call_verdict verdict)
 {
-    const bool may_charge = hr_job_find_charges(router, job, now); /* the answer frees the params */
-    hr_job_answer_pieces(router, job, bytes, HR_VERDICT_RESULT);
+    const bool may_charge = hr_job_find_charges(router, job); /* the answer frees the params */
+    hr_job_answer_pieces(router, job, bytes, verdict);
     if (!may_charge || hr_is_admission(hr_buffer_bytes(&router->buffers, job->answer))) {
         return;
     }
@@ -127,8 +127,8 @@ static void receive_answer(struct hr_router *router, uint64_t from, const struct
     }
     if (wire->verdict == HR_VERDICT_NOT_NOW || (wire->verdict == HR_VERDICT_FAULT && is_detour(job))) {
         ask_again(router, job, now.steady);
-    } else if (wire->verdict == HR_VERDICT_RESULT && job->tried.count > 0 && from != job->target) {
-        answer_before_second_call(router, job, bytes, now);
+    } else if (job->tried.count > 0 && from != job->target) {
+        answer_before_second_call(router, job, bytes, wire->verdict);
     } else {
         hr_job_answer_pieces(router, job, bytes, wire->verdict);
     }

@@ -174,6 +174,12 @@ void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const st
                           enum hr_call_verdict verdict);
 void hr_job_fail(struct hr_router *router, struct hr_job *job, enum hr_code code, const char *error_text);
 
+/* Finds the counters that the job charges if it is admitted, into router->touches. False: it is no check, or a peek. */
+bool hr_job_find_charges(struct hr_router *router, const struct hr_job *job);
+
+/* Marks the usage of the billed counters in router->touches, which a silent owner may have charged. */
+void hr_router_mark_lost_request(struct hr_router *router);
+
 /* A remote job is late after its deadline, and must not be executed. put_off answers it with NOT_NOW. */
 bool hr_job_is_late(const struct hr_job *job, hr_ns now);
 void hr_job_put_off(struct hr_router *router, struct hr_job *job);
@@ -268,12 +274,6 @@ void hr_job_defer_or_return(struct hr_router *router, struct hr_job *job, const 
 /* Defers a request for a moving partition. It waits without a deadline at the node that the client asked, which is the
  * first to learn where the partition went. */
 void hr_job_defer_for_move(struct hr_router *router, struct hr_job *job, hr_ns now);
-
-/* Finds the counters that the job charges if it is admitted, into router->touches. False: it is no check, or a peek. */
-bool hr_job_find_charges(struct hr_router *router, const struct hr_job *job, struct hr_now now);
-
-/* Marks the usage of the billed counters in router->touches, which a silent owner may have charged. */
-void hr_router_mark_lost_request(struct hr_router *router);
 
 /* The keys by which a check or throttle is queued. `known` may be NULL. */
 struct hr_fair_keys hr_router_fair_keys(struct hr_router *router, enum hr_method method, struct hr_span params,

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "limiter/memory/estimates.h"
 #include "region/partition.h"
 #include "region/routing/silent_node.h"
 #include "tests/lib/limiter_fixture.h"
@@ -429,6 +430,57 @@ static void a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not(void
     sim_close(sim);
 }
 
+static bool has_marked_usage(const struct sim *sim, uint32_t node)
+{
+    return hr_limiter_estimates(sim_limiter(sim, node))->new_brief.has_any;
+}
+
+static void a_refusal_that_overtakes_a_second_call_marks_the_usage(void **state)
+{
+    (void)state;
+    const struct hr_params with_id = {.present = HR_PARAM_BIT(HR_PARAM_ID), .id = HR_SPAN("1")};
+    struct sim *sim = open_region_of_two_limits();
+    sim_set_net(sim, (struct sim_net){.delay_min = MS(8), .delay_max = MS(8)});
+    for (uint32_t i = 0; i < WINDOW_MAX; i++) { /* they take all coordinators of node 1 */
+        (void)sim_check(sim, 1, requests[i * FLOODERS / WINDOW_MAX], 1, false);
+    }
+    sim_set_net(sim, quick);
+    const uint32_t check = sim_check_with(sim, 0, requests[FLOODERS], with_id);
+
+    /* The refusal arrives just after node 0 has timed out and asked the next owner. */
+    sim_set_net(sim, (struct sim_net){.delay_min = MS(17), .delay_max = MS(17)});
+    sim_run(sim, MS(7));
+    sim_set_net(sim, slow);
+    sim_own(sim, sim_partition(sim, 0, requests[FLOODERS]), 2);
+    sim_run(sim, MS(100));
+
+    assert_true(sim_request(sim, check)->is_overload);
+    assert_int_equal(sim_remaining(sim, 0, requests[FLOODERS]), CAPACITY - 1);
+    assert_true(has_marked_usage(sim, 0));
+    sim_close(sim);
+}
+
+static void a_refusal_after_a_silent_owner_marks_the_usage(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region_of_two_limits();
+    sim_set_net(sim, (struct sim_net){.delay_min = MS(5000), .delay_max = MS(5000)});
+    for (uint32_t i = 0; i < WINDOW_MAX; i++) { /* peeks take all coordinators, and mark nothing */
+        (void)sim_check(sim, 0, requests[i % FLOODERS], 1, true);
+    }
+    sim_run(sim, MS(12));
+    const uint32_t check = sim_check(sim, 0, requests[FLOODERS], 1, false);
+    sim_run(sim, MS(23)); /* it has given up on its first owner, and waits for a coordinator */
+    assert_false(has_marked_usage(sim, 0));
+
+    sim_stall_next(sim, HR_CALL_DEFER_NS);
+    (void)sim_check(sim, 0, requests[0], 1, true);
+    sim_run(sim, MS(200));
+    assert_true(sim_request(sim, check)->is_overload);
+    assert_true(has_marked_usage(sim, 0));
+    sim_close(sim);
+}
+
 /* Callers would fail open on UNAVAILABLE. */
 static void a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end(void **state)
 {
@@ -569,6 +621,8 @@ int main(void)
         cmocka_unit_test(a_spent_key_among_others_does_not_fill_the_window),
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood_that_takes_all_coordinators),
         cmocka_unit_test(a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not),
+        cmocka_unit_test(a_refusal_that_overtakes_a_second_call_marks_the_usage),
+        cmocka_unit_test(a_refusal_after_a_silent_owner_marks_the_usage),
         cmocka_unit_test(a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end),
         cmocka_unit_test(a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all),
         cmocka_unit_test(a_window_that_has_shrunk_keeps_its_places_until_the_answers),
