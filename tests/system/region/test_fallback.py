@@ -1,8 +1,10 @@
 """on_unavailable: local on real processes: what is admitted while an owner is silent, and who pays for it."""
+import contextlib
 import time
 
 import case
 import cluster
+import rpc
 
 LIMITS = case.limits_file(
     "name: monthly, key: [org], algorithm: quota, quota: 3000/month, durability: reserved",
@@ -52,6 +54,23 @@ class Fallback(case.Case):
         owner, _ = self.split(org)
         self.assertEqual(sum(owner.ask("check", attributes=org, cost=100)["allowed"] for _ in range(31)), 30)
         self.assertEqual(self.admitted_during_pause(org, 1000), 0)
+
+    def test_a_node_that_resumes_reopens_no_spent_quota_and_serves_the_others(self):
+        node = self.nodes[0]
+        spent, new = ([{"org": f"{name}{i}"} for i in range(60)] for name in ("spent", "new"))
+        self.assertEqual(case.admitted(self.ask([node], [case.check(org, 3000) for org in spent])), len(spent))
+        backlog = b"".join(rpc.pack([0, i, "check", [case.check(org)]]) for i, org in enumerate(spent + new))
+        client = self.enterContext(contextlib.closing(node.client()))
+        client.ask("status")
+
+        node.pause()
+        client.socket.sendall(backlog)
+        time.sleep(1.5)  # longer than an ownership lease
+        node.resume()
+
+        answers = sorted(client.next() for _ in spent + new)
+        self.assertEqual([error or result["allowed"] for _, error, result in answers],
+                         [False] * len(spent) + [True] * len(new))
 
     def test_a_new_customer_is_served_and_charged_once(self):
         org = {"org": "new"}

@@ -384,11 +384,11 @@ static void a_stop_on_a_failing_disk_is_a_crash(void **state)
     hr_sim_outcome_deinit(&outcome);
 }
 
-/* After the pause no node has its ownership lease, so the fallback decides the whole backlog: more counters than a
+/* After the pause the nodes are still cut off, so the fallback decides the whole backlog: more counters than a
  * sixteenth of a simulated node's table. Their quotas must all be charged. */
 static void a_backlog_that_the_fallback_admits_is_charged_in_full(void **state)
 {
-    static const char schedule[] = "15000 20000 pause eu\n";
+    static const char schedule[] = "14000 22000 cut eu eu\n15000 20000 pause eu\n";
     struct fixture *fixture = *state;
     struct hr_problem problem;
     struct hr_sim_outcome outcome;

@@ -656,6 +656,10 @@ static void a_node_answers_only_while_a_majority_has_lately_granted(void **state
     one_feel(&one, 0);
     one_feel(&one, 2);
     one.now += 2 * HR_LEASE_NS;
+    assert_int_equal(one_standing(&one, 0), HR_STANDING_AT); /* without a tick, it is this node that has paused */
+    for (const hr_ns until = one.now + HR_LEASE_NS; one.now < until; one.now += HR_HEARTBEAT_NS / 4) {
+        hr_ownership_tick(one.ownership, one_now(&one));
+    }
     one_feel(&one, 2);
     assert_int_equal(one_standing(&one, 1), HR_STANDING_MINE);
     assert_int_equal(one_standing(&one, 2), HR_STANDING_AT);
