@@ -64,10 +64,11 @@ HR_FLAT void hr_shard_prepare(struct hr_shard *shard, struct hr_call *calls, uin
     prefetch_prepared(shard, calls, count);
 }
 
-void hr_shard_prepare_except(struct hr_shard *shard, struct hr_call *calls, uint32_t count, struct hr_span params)
+void hr_shard_prepare_except(struct hr_shard *shard, struct hr_call *calls, uint32_t count,
+                             const bool is_left_out[HR_TOGETHER_MAX])
 {
     for (uint32_t i = 0; i < count && i < HR_TOGETHER_MAX; i++) {
-        if (!hr_span_equal(calls[i].params, params)) {
+        if (!is_left_out[i]) {
             prepare(shard, &calls[i], i);
         }
     }

@@ -63,14 +63,42 @@ static void a_repeat_of_a_shed_check_is_decoded_only_if_it_is_accepted(void **st
     assert_int_not_equal(prepared_check(asked).prepared, 0);
 }
 
-/* No core gets a tick, so none sends a heartbeat. */
+static bool is_decoded_when_shed(const char *key, const char *id)
+{
+    struct hr_params params = check;
+    params.attributes[0].value = hr_span_of(key);
+    params.id = hr_span_of(id);
+    params.present |= BIT(ID);
+    struct hr_call call = {.connection = 1, .method = HR_METHOD_CHECK, .params = cluster_encode(&params)};
+    hr_core_prepare(cluster.cores[asked], &call, 1);
+    serve(&call);
+
+    struct hr_fault fault;
+    assert_true(hr_unpack_error(cluster_last_answer(&cluster).error, &fault) && hr_fault_is_overload(&fault));
+    return call.prepared != 0;
+}
+
+static void a_repeat_may_differ_in_its_id_and_in_nothing_else(void **state)
+{
+    (void)state;
+    hr_core_set_read_wait(cluster.cores[asked], 100 * HR_NS_PER_MS);
+    assert_true(is_decoded_when_shed("a", "one"));
+    assert_false(is_decoded_when_shed("a", "two"));
+    assert_true(is_decoded_when_shed("b", "two"));
+    assert_true(is_decoded_when_shed("bb", "tw"));
+}
+
+/* The owner gets no tick, so it sends no heartbeat. */
 static void an_owner_that_answers_is_alive_without_heartbeats(void **state)
 {
     (void)state;
     const struct hr_places places = hr_core_places(cluster.cores[asked], false);
     const uint64_t member = cluster.cores[owner]->node;
     const hr_ns two_beats_ns = 200 * HR_NS_PER_MS;
-    cluster_set_time(&cluster, cluster.now.steady + 300 * HR_NS_PER_MS);
+    for (uint32_t ms = 0; ms < 300; ms++) {
+        cluster_set_time(&cluster, cluster.now.steady + HR_NS_PER_MS);
+        (void)cluster_tick(&cluster, asked);
+    }
     const struct hr_call call = prepared_check(asked);
     serve(&call);
     (void)cluster_drain(&cluster, asked);
@@ -86,6 +114,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_repeat_of_a_shed_check_is_decoded_only_if_it_is_accepted, open_region,
                                         close_region),
+        cmocka_unit_test_setup_teardown(a_repeat_may_differ_in_its_id_and_in_nothing_else, open_region, close_region),
         cmocka_unit_test_setup_teardown(an_owner_that_answers_is_alive_without_heartbeats, open_region, close_region),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
