@@ -307,6 +307,24 @@ static void the_standby_repeats_an_answer_of_a_skipped_owner(void **state)
     assert_int_equal(region.last_hash, first_answer);
 }
 
+static void a_survivor_has_the_whole_deadline_while_a_dead_node_is_skipped(void **state)
+{
+    (void)state;
+    choose_at("monthly", 0, 1);
+    crash(0);
+    run_ms(300);
+    assert_int_equal(ask_for(2, 100), 100);
+
+    choose_at("monthly", 1, 2);
+    region.admitted = 0;
+    region.nodes[1].is_paused = true;
+    send_requests(2, 1, 1);
+    run_ms(40);
+    region.nodes[1].is_paused = false;
+    assert_int_equal(await_answers(), 1);
+    assert_false(region.last.degraded);
+}
+
 static void the_denial_is_no_strike_and_is_not_counted(void **state)
 {
     (void)state;
@@ -343,6 +361,7 @@ int main(void)
         TEST(a_pause_after_a_missed_hold_denies_nothing),
         TEST(a_crash_of_one_node_denies_nothing),
         TEST(the_standby_repeats_an_answer_of_a_skipped_owner),
+        TEST(a_survivor_has_the_whole_deadline_while_a_dead_node_is_skipped),
         TEST(the_denial_is_no_strike_and_is_not_counted),
     };
     int failed = 0;
