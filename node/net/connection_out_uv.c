@@ -68,6 +68,7 @@ void hr_connection_close(struct hr_connection *connection)
     hr_link_remove(&connection->link);
     hr_link_remove(&connection->partial);
     hr_link_remove(&connection->evictable);
+    hr_link_remove(&connection->unread);
     hr_answer_box_drop(&all->outbox, &connection->owed);
     uint32_t slot = (uint32_t)(connection->id & ((1U << HR_CONNECTIONS_BITS) - 1));
     all->slots[slot] = NULL;
@@ -124,6 +125,7 @@ void hr_connection_settle_reading(struct hr_connection *connection)
     }
     connection->is_reading = wants;
     if (!wants) {
+        hr_link_remove(&connection->unread);
         connection->backlog = (struct hr_read_backlog){0};    /* a wait under back-pressure is no sign of overload */
         (void)uv_read_stop(hr_connection_stream(connection)); /* it never fails */
         return;

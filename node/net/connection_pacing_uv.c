@@ -2,13 +2,18 @@
  * would otherwise keep other nodes waiting until they give up on this one, and until its hot blocks have lapsed.
  *
  * Connections take turns: each gets one read in a round, and a round lasts until a turn has had time for all. How long
- * requests wait for that is measured, so that the core can refuse some before the wait makes callers give up. */
+ * requests wait for that is measured, so that the core can refuse some before the wait makes callers give up.
+ *
+ * The kernel reports a connection that waits again in every turn. With thousands of them, as a gateway opens in a
+ * flood, that would leave no time for reading. So a round has room for only so many, and the others queue unpolled. */
 #include <sys/ioctl.h>
 
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "node/net/connection_state.h"
 
 #define READING_NS_MAX (HR_NS_PER_MS / 2)
+#define ROUND_CONNECTIONS_MAX 64U
 
 /* A turn counts for at most this long in a wait, so that a pause of the process is not taken for an overload. */
 #define TURN_NS_MAX (10 * HR_NS_PER_MS)
@@ -54,6 +59,38 @@ static void note_read(struct hr_connection *connection, size_t bytes, bool is_fu
     }
 }
 
+/* --- the queue for later rounds --- */
+
+static bool would_overtake_queue(const struct hr_connection *connection)
+{
+    return !connection->is_dequeued && !hr_link_is_alone(&connection->all->read_queue);
+}
+
+static void queue_if_round_is_full(struct hr_connection *connection)
+{
+    struct hr_connections *all = connection->all;
+    hr_assert(connection->is_reading && hr_link_is_alone(&connection->unread));
+    if (connection->is_dequeued) {
+        return;
+    }
+    if (would_overtake_queue(connection) || ++all->pacing.skipped_count > ROUND_CONNECTIONS_MAX) {
+        (void)uv_read_stop(hr_connection_stream(connection)); /* it never fails */
+        hr_link_append(&all->read_queue, &connection->unread);
+    }
+}
+
+static void fill_round_from_queue(struct hr_connections *all)
+{
+    for (uint32_t i = 0; i < ROUND_CONNECTIONS_MAX && !hr_link_is_alone(&all->read_queue); i++) {
+        struct hr_connection *connection =
+            (struct hr_connection *)(void *)((char *)all->read_queue.next - offsetof(struct hr_connection, unread));
+        hr_link_remove(&connection->unread);
+        connection->is_dequeued = true;
+        connection->is_reading = false;
+        hr_connection_settle_reading(connection);
+    }
+}
+
 /* --- rounds --- */
 
 static bool is_paced(const struct hr_connection *connection)
@@ -79,11 +116,12 @@ static bool has_time(struct hr_connections *all)
 static bool may_read(struct hr_connection *connection)
 {
     const uint64_t round = connection->all->pacing.round;
-    if (connection->next_round > round || !has_time(connection->all)) {
+    if (connection->next_round > round || would_overtake_queue(connection) || !has_time(connection->all)) {
         note_skip(connection);
         return false;
     }
     connection->next_round = round + 1;
+    connection->is_dequeued = false;
     return true;
 }
 
@@ -95,6 +133,9 @@ void hr_connections_renew_pacing(struct hr_connections *connections, hr_ns now)
                                                   .running_ns = before.running_ns + turn_ns,
                                                   .last_turn_wait_ns = before.wait_ns,
                                                   .turn_at = now};
+    if (!before.is_out_of_time) {
+        fill_round_from_queue(connections);
+    }
 }
 
 hr_ns hr_connections_read_wait(const struct hr_connections *connections)
@@ -127,6 +168,7 @@ void hr_connection_on_paced_read(uv_stream_t *stream, ssize_t count, const uv_bu
 {
     struct hr_connection *connection = stream->data;
     if (count == UV_ENOBUFS && connection->all->pacing.is_skipping) {
+        queue_if_round_is_full(connection);
         return;
     }
     if (is_paced(connection)) {

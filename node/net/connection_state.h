@@ -91,6 +91,7 @@ struct hr_connection {
     struct hr_link link;      /* in `due`, `later`, `handshakes`, `ending` or no list. First: see of_link */
     struct hr_link partial;   /* in `partial` while a message is incomplete or the peer does not read */
     struct hr_link evictable; /* in `unproven` or `operators` while it may be closed to make room */
+    struct hr_link unread;    /* in `read_queue` */
     hr_ns partial_ends_at, evictable_at;
     struct hr_connections *all;
     uint64_t id; /* a serial number and, in the low bits, the slot */
@@ -108,7 +109,8 @@ struct hr_connection {
     bool is_choked;           /* its peer does not read */
     bool is_paused;           /* too many in flight */
     bool has_queued;          /* it is or was in `handshakes` */
-    bool is_reading;          /* uv_read_start is in effect */
+    bool is_reading;          /* uv_read_start is in effect, or it is in `read_queue` */
+    bool is_dequeued;         /* it has left `read_queue`, and has not been read since */
     bool has_ended;           /* the peer will send no more */
     bool is_shut;             /* we will send no more, and all was sent */
     hr_ns ends_at;            /* ENDING: when it is closed at the latest */
@@ -135,9 +137,10 @@ struct hr_read_pacing {
     hr_ns last_turn_wait_ns;
     hr_ns turn_at, first_read_at;
     hr_ns wait_ns; /* the longest that the bytes read have waited */
+    uint32_t skipped_count;
     bool has_read;
     bool is_out_of_time; /* a connection has found the turn's time used up */
-    bool is_skipping;    /* the last connection got no buffer for that, or because it has had its read */
+    bool is_skipping;    /* the last connection got no buffer, because it is not its turn */
 };
 
 struct hr_connections {
@@ -156,6 +159,7 @@ struct hr_connections {
     struct hr_link due, later, ending, partial; /* later: due in the next turn */
     struct hr_link unproven, operators;         /* evictable, oldest first */
     struct hr_read_pacing pacing;
+    struct hr_link read_queue;        /* not polled until a round has room for them, oldest first */
     struct hr_link handshakes;        /* paused until a turn has time for them, oldest first */
     hr_ns handshakes_ns;              /* what handshakes have taken in this turn */
     uint32_t handshakes_left;         /* those out of the queue that this turn had no time for */

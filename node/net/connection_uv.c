@@ -154,6 +154,7 @@ static struct hr_connection *new_connection(struct hr_connections *all, enum hr_
     hr_link_init(&connection->link);
     hr_link_init(&connection->partial);
     hr_link_init(&connection->evictable);
+    hr_link_init(&connection->unread);
     connection->all = all;
     connection->door = door;
     connection->tcp.data = connection;
@@ -286,7 +287,7 @@ hr_ns hr_connections_deadline(const struct hr_connections *connections)
 {
     hr_ns since = connections->held_since;
     if (!hr_link_is_alone(&connections->due) || !hr_link_is_alone(&connections->handshakes) ||
-        connections->has_waiting_listener) {
+        !hr_link_is_alone(&connections->read_queue) || connections->has_waiting_listener) {
         return 0;
     }
     return since == 0 ? INT64_MAX : since + hr_connections_hold_ns(connections);
@@ -474,6 +475,7 @@ struct hr_connections *hr_connections_new(const struct hr_connections_config *co
     }
     hr_link_init(&connections->due);
     hr_link_init(&connections->later);
+    hr_link_init(&connections->read_queue);
     hr_link_init(&connections->handshakes);
     hr_link_init(&connections->ending);
     hr_link_init(&connections->partial);

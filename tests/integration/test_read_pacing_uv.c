@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 #include <uv.h>
@@ -16,6 +17,7 @@
 
 #define IN_FLIGHT_MAX 4
 #define TURNS_MAX 100000U
+#define MANY 250
 
 struct node {
     uv_loop_t loop;
@@ -204,11 +206,77 @@ static void new_connections_do_not_keep_an_old_one_from_its_turn(void **state)
     close_node(&node);
 }
 
+static void ask_on_many_connections(struct node *node, int ret_fds[MANY])
+{
+    for (size_t i = 0; i < MANY; i++) {
+        ret_fds[i] = connect_to(node);
+        take_turn(node);
+    }
+    take_turn(node);
+    for (size_t i = 0; i < MANY; i++) {
+        ask(ret_fds[i]);
+    }
+    for (int i = 0; i < 3; i++) { /* libuv stops polling a socket when that is reported once more */
+        take_turn(node);
+    }
+}
+
+/* Each client asks again as soon as it has its answer. */
+static void many_connections_take_turns_and_few_are_polled(void **state)
+{
+    (void)state;
+    int fds[MANY];
+    uint32_t answers[MANY] = {0};
+    struct epoll_event events[MANY];
+    struct node node = {0};
+    open_node(&node);
+    ask_on_many_connections(&node, fds);
+    for (uint32_t turns = 0; node.served < 4 * MANY; turns++) {
+        assert_true(turns < TURNS_MAX);
+        take_turn(&node);
+        assert_in_range(epoll_wait(uv_backend_fd(&node.loop), events, MANY, 0), 0, MANY / 2);
+        for (size_t i = 0; i < MANY; i++) {
+            if (take_answers(fds[i])) {
+                answers[i]++;
+                ask(fds[i]);
+            }
+        }
+    }
+    assert_true(node.longest_wait_ns >= 200 * HR_NS_PER_MS);
+    for (size_t i = 0; i < MANY; i++) {
+        assert_in_range(answers[i], 3, 5);
+        (void)close(fds[i]);
+    }
+    close_node(&node);
+}
+
+static void a_stop_also_ends_the_reads_of_queued_connections(void **state)
+{
+    (void)state;
+    int fds[MANY];
+    struct node node = {0};
+    open_node(&node);
+    ask_on_many_connections(&node, fds);
+    const uint32_t served = node.served;
+    assert_int_equal(hr_connections_deadline(node.connections), 0);
+
+    hr_connections_stop_reading(node.connections);
+    assert_int_not_equal(hr_connections_deadline(node.connections), 0);
+    for (size_t i = 0; i < MANY; i++) {
+        take_turn(&node);
+        (void)close(fds[i]);
+    }
+    assert_int_equal(node.served, served);
+    close_node(&node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(back_pressure_on_one_client_is_no_wait_to_be_read),
         cmocka_unit_test(new_connections_do_not_keep_an_old_one_from_its_turn),
+        cmocka_unit_test(many_connections_take_turns_and_few_are_polled),
+        cmocka_unit_test(a_stop_also_ends_the_reads_of_queued_connections),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
