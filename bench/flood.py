@@ -70,7 +70,7 @@ class Flood:
     """A load, and the capacity that was measured just before it."""
     capacity: float
     result: Result
-    is_steady: bool  # the cores kept their speed through both
+    is_steady: bool  # the servers' core kept its speed through both
 
     def exact_part(self) -> float:
         return self.result.exact_per_second() / self.capacity
@@ -182,40 +182,38 @@ class Trial:
         if not self.options.smoke:
             self.generator.run(WARM_S)
 
-    def capacity(self) -> tuple[float, list[float]]:
-        """With the speed that each core had meanwhile."""
+    def capacity(self) -> tuple[float, float]:
+        """With the speed that the servers' core had meanwhile."""
         self.warm_up()
         began_at = time.monotonic()
         capacity = self.generator.run(CAPACITY_S).exact_per_second()
-        speeds = [statistics.mean(probe.speeds(began_at, time.monotonic())) for probe in self.options.probes]
+        speed = statistics.mean(self.options.probe.speeds(began_at, time.monotonic()))
         if self.options.smoke:
-            return SMOKE_CAPACITY, speeds
+            return SMOKE_CAPACITY, speed
         if capacity * CALM < 1:
             raise RuntimeError(f"{self.name} decides next to nothing, even in a closed loop")
-        return capacity, speeds
+        return capacity, speed
 
-    def offer_at_speeds(self, speeds: Sequence[float], what: str, rate: float,
-                        groups: Sequence[Group] = (Group(),)) -> tuple[Result, bool]:
-        """Also tells whether the cores that limit the load have kept these speeds. Over RPC the client's does not."""
+    def offer_at_speed(self, speed: float, what: str, rate: float,
+                       groups: Sequence[Group] = (Group(),)) -> tuple[Result, bool]:
+        """Also tells whether the servers' core has kept this speed."""
         began_at = time.monotonic()
         result = self.offer(what, rate, groups)
-        ended_at = began_at + self.options.seconds
-        probes = self.options.probes if self.generator.protocol == "http" else self.options.probes[:1]
-        is_steady = all(probe.has_kept(speed, began_at, ended_at) for probe, speed in zip(probes, speeds))
+        is_steady = self.options.probe.has_kept(speed, began_at, began_at + self.options.seconds)
         if not is_steady:
             lab.note("    the host's speed changed")
         return result, is_steady or self.options.smoke
 
 
 def run_flood(trial: Trial, region: Region, case: Case, what: str, times: float, groups: Sequence[Group]) -> Flood:
-    capacity, speeds = trial.capacity()
+    capacity, speed = trial.capacity()
     if trial.options.cold:
         time.sleep(COLD_S)
     with contextlib.ExitStack() as stack:
         if case.has_local_limits:
             generator = region.through_nginx(stack, trial.options.build, capacity)
             trial = Trial(trial.options, trial.name, generator, trial.degraded)
-        return Flood(capacity, *trial.offer_at_speeds(speeds, f"{what} at {capacity:,.0f}", times * capacity, groups))
+        return Flood(capacity, *trial.offer_at_speed(speed, f"{what} at {capacity:,.0f}", times * capacity, groups))
 
 
 def run_floods(rounds: int, run_one: Callable[[], Flood]) -> list[Flood]:
@@ -276,12 +274,12 @@ def misses(cases: dict[Case, Runs]) -> list[str]:
             if case.is_required() and not row.is_aim and ((value := row.value(runs)) is None or not row.holds(value))]
 
 
-def curve_point(trial: Trial, speeds: Sequence[float], rate: float) -> tuple[float, Result]:
-    """The first load at these speeds, or else the last one."""
+def curve_point(trial: Trial, speed: float, rate: float) -> tuple[float, Result]:
+    """The first load at this speed, or else the last one."""
     for _ in range(LOADS_PER_ROUND_MAX):
         if trial.generator.protocol == "rpc":
             trial.warm_up()
-        result, is_steady = trial.offer_at_speeds(speeds, f"{rate:,.0f} a second", rate)
+        result, is_steady = trial.offer_at_speed(speed, f"{rate:,.0f} a second", rate)
         if is_steady:
             break
     return rate, result
@@ -294,12 +292,12 @@ def run_curve(options: argparse.Namespace) -> str:
         region.start()
         trial = Trial(options, "curve", region.over_rpc(options.build))
         trial.warm_up()
-        capacity, speeds = trial.capacity()
+        capacity, speed = trial.capacity()
         rates = [times * capacity for times in (CURVE[-1:] if options.smoke else CURVE)]
-        ours = [curve_point(trial, speeds, rate) for rate in rates]
+        ours = [curve_point(trial, speed, rate) for rate in rates]
     with contextlib.ExitStack() as stack:
         trial = Trial(options, "Redis", flood_lab.start_redis(stack, options.build))
-        theirs = [curve_point(trial, speeds, rate) for rate in rates]
+        theirs = [curve_point(trial, speed, rate) for rate in rates]
     in_time = f"within {flood_lab.TIMEOUT_MS} ms"
     return flood_chart.picture("Exact decisions a second, on one core", "checks offered a second", [
         flood_chart.Line(f"three nodes, {in_time}", "r0", [(rate, one.exact_per_second()) for rate, one in ours]),
@@ -410,7 +408,7 @@ def main() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     os.sched_setaffinity(0, {int(lab.CLIENT_CPU)})
     with contextlib.ExitStack() as stack:
-        options.probes = [speed_probe.SpeedProbe(stack, int(cpu)) for cpu in (lab.SERVER_CPU, lab.CLIENT_CPU)]
+        options.probe = speed_probe.SpeedProbe(stack, int(lab.SERVER_CPU))
         run(options)
 
 
