@@ -33,6 +33,7 @@ struct hr_ownership {
     bool stores_successions; /* once the store has them they are kept current, or an outdated pin would count */
     enum hr_store_state announced_store;
     hr_ns ticked_at, tick_at;
+    hr_ns awaits_lease_until;        /* after a pause */
     hr_ns eviction_due_at;           /* see hr_ownership_await_eviction */
     hr_ns majority_since;            /* see hr_ownership_confirm_map */
     hr_ns deadline;                  /* cached: every entry point that may change it recomputes it */

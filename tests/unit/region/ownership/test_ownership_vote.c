@@ -641,6 +641,15 @@ static void make_eviction(uint64_t version, uint8_t loser)
     }
 }
 
+/* Time passes without a pause of the node. */
+static void one_run(struct one *one, hr_ns span_ns)
+{
+    for (const hr_ns until = one->now + span_ns; one->now < until;) {
+        hr_ownership_tick(one->ownership, one_now(one));
+        one->now = hr_min(one->now + HR_HEARTBEAT_NS / 4, until);
+    }
+}
+
 static void a_node_answers_only_while_a_majority_has_lately_granted(void **state)
 {
     (void)state;
@@ -657,14 +666,12 @@ static void a_node_answers_only_while_a_majority_has_lately_granted(void **state
     one_feel(&one, 2);
     one.now += 2 * HR_LEASE_NS;
     assert_int_equal(one_standing(&one, 0), HR_STANDING_AT); /* without a tick, it is this node that has paused */
-    for (const hr_ns until = one.now + HR_LEASE_NS; one.now < until; one.now += HR_HEARTBEAT_NS / 4) {
-        hr_ownership_tick(one.ownership, one_now(&one));
-    }
+    one_run(&one, HR_LEASE_NS);
     one_feel(&one, 2);
     assert_int_equal(one_standing(&one, 1), HR_STANDING_MINE);
     assert_int_equal(one_standing(&one, 2), HR_STANDING_AT);
     assert_int_equal(one_standing(&one, 0), HR_STANDING_NOBODY); /* that one has fallen silent */
-    one.now += HR_LEASE_NS - 1;
+    one_run(&one, HR_LEASE_NS - 1);
     assert_int_equal(one_standing(&one, 1), HR_STANDING_MINE);
     one.now += 1;
     assert_int_equal(one_standing(&one, 1), HR_STANDING_NOBODY);
@@ -727,7 +734,7 @@ static void who_voted_for_its_own_eviction_answers_for_nothing(void **state)
     one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &map);
     one_feel(&one, 0);
     one_feel(&one, 2);
-    one.now += 2 * HR_LAPSE_NS; /* its lease is over */
+    one_run(&one, 2 * HR_LAPSE_NS); /* its lease is over */
     make_eviction(3, SELF);
     one_hear(&one, 0, HR_VOTE_ACCEPT, 256, &map);
     assert_int_equal(one.said.kind, HR_VOTE_ACCEPTED);
