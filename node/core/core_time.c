@@ -143,13 +143,6 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
     }
 }
 
-/* The short deadline is for calls to a dead node. Once that node is skipped, it would only make the survivors, which
- * have more work, give up on each other. */
-static bool calls_only_live_nodes(struct hr_core *core, hr_ns now)
-{
-    return hr_ownership_hears_all(core->ownership, core->answered_at, now) || hr_router_skips_a_node(core->router, now);
-}
-
 void hr_core_tick(struct hr_core *core, struct hr_now now)
 {
     core->now = now;
@@ -163,8 +156,8 @@ void hr_core_tick(struct hr_core *core, struct hr_now now)
     if (core->first != core || core->slice.count <= 1) { /* otherwise hr_core_tick_region does it */
         hr_core_finish_batch(core, now);
     }
-    const bool is_healthy = core->healthy_deadline_ns > 0 && calls_only_live_nodes(core, now.steady);
-    hr_router_set_min_deadline(core->router, is_healthy ? core->healthy_deadline_ns : 0);
+    hr_router_set_min_deadline(core->router, core->healthy_deadline_ns,
+                               !hr_ownership_hears_all(core->ownership, core->answered_at, now.steady));
     tick_routing(core, now);
 }
 

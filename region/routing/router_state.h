@@ -114,6 +114,7 @@ struct hr_router {
     struct hr_job_lists answered, out;
     hr_ns wake_at; /* no timer is due before this */
     hr_ns min_deadline_ns;
+    bool is_node_overdue;
     struct hr_call_window window;
     struct hr_fair_queue queue; /* of `jobs` */
     hr_ns window_wake_at;       /* no place in the window is overdue before this */
@@ -280,7 +281,7 @@ struct hr_fair_keys hr_router_fair_keys(struct hr_router *router, enum hr_method
                                         const struct hr_decoded_check *known, struct hr_now now);
 
 /* How long to wait for an owner's answer to this request. `known` may be NULL. */
-hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_decoded_check *known);
+hr_ns hr_router_wait_ns(struct hr_router *router, const struct hr_decoded_check *known, hr_ns now);
 
 /* The time since the job's first deadline. */
 hr_ns hr_job_overdue(const struct hr_job *job, hr_ns now);

@@ -290,7 +290,7 @@ void sim_set_read_wait(struct sim *sim, uint32_t node, hr_ns wait_ns)
 
 void sim_set_min_deadline(struct sim *sim, uint32_t node, hr_ns min_deadline_ns)
 {
-    hr_router_set_min_deadline(sim->nodes[node].router, min_deadline_ns);
+    hr_router_set_min_deadline(sim->nodes[node].router, min_deadline_ns, false);
 }
 
 void sim_set_nobody(struct sim *sim, uint32_t partition, bool is_nobody)

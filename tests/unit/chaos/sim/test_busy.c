@@ -9,6 +9,7 @@ static const char limits_text[] =
     "  - {name: monthly, key: [monthly], algorithm: quota, quota: 3000/month}\n"
     "  - {name: hourly, key: [hourly], algorithm: token_bucket, rate: 100/h}\n"
     "  - {name: memory, key: [memory], algorithm: token_bucket, rate: 100/h, durability: memory}\n"
+    "  - {name: closed, key: [closed], algorithm: token_bucket, rate: 100/h, on_unavailable: deny}\n"
     "  - {name: tries, key: [tries], algorithm: token_bucket, rate: 100/h, count_denied: true}\n"
     "  - {name: guarded, key: [guarded], algorithm: token_bucket, rate: 100/h,\n"
     "     penalty: {steps: [{after: 1, do: block, for: 1h}]}}\n";
@@ -181,6 +182,21 @@ static void a_node_that_resumes_admits_only_what_is_left(void **state)
     assert_int_equal(await_answers(), 3);
 }
 
+static void an_owner_that_resumes_does_not_go_by_its_old_count(void **state)
+{
+    (void)state;
+    choose_at("monthly", 2, 1);
+    region.nodes[2].is_paused = true;
+    run_ms(2400);
+    assert_int_equal(ask(0, 1, 3000), 3000);
+
+    region.admitted = 0;
+    region.nodes[2].is_paused = false;
+    send_requests(2, 10, 1);
+    take_effects(&region.nodes[2]);
+    assert_int_equal(await_answers(), 0);
+}
+
 static void a_pause_does_not_revive_dead_nodes(void **state)
 {
     (void)state;
@@ -323,6 +339,11 @@ static void a_survivor_has_the_whole_deadline_while_a_dead_node_is_skipped(void 
     region.nodes[1].is_paused = false;
     assert_int_equal(await_answers(), 1);
     assert_false(region.last.degraded);
+
+    choose_at("closed", 0, 1); /* this check still calls the dead node, so its deadline stays short */
+    send_requests(2, 1, 1);
+    run_ms(25);
+    assert_int_equal(region.answered, region.asked);
 }
 
 static void the_denial_is_no_strike_and_is_not_counted(void **state)
@@ -353,6 +374,7 @@ int main(void)
         TEST(a_pause_of_all_nodes_reopens_no_limit),
         TEST(a_pause_of_the_survivors_of_a_crash_reopens_no_limit),
         TEST(a_node_that_resumes_admits_only_what_is_left),
+        TEST(an_owner_that_resumes_does_not_go_by_its_old_count),
         TEST(a_pause_does_not_revive_dead_nodes),
         TEST(a_standby_is_asked_again_after_it_was_late),
         TEST(a_late_owner_decides_in_place_of_a_dead_standby),
