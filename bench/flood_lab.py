@@ -43,7 +43,6 @@ events {{ worker_connections {connections}; }}
 http {{ access_log off; keepalive_requests 1000000000; {temporary} include {recipe}; }}
 """
 COMPETE_PERIOD_S = 0.002
-LOCAL_LIMIT_PART = 0.8  # of the capacity, as the guide to gateways advises
 
 Tally = collections.Counter[str]  # struct tally of load.c
 
@@ -227,8 +226,7 @@ class Region:
         names |= {"listen 80": f"listen 127.0.0.1:{port} backlog={CONNECTIONS_MAX}",
                   "127.0.0.1:7413": f"127.0.0.1:{lab.free_port()}", "proxy_pass http://10.0.0.9:8080;": "return 204;"}
         if capacity is not None:
-            total_rate = round(capacity * LOCAL_LIMIT_PART)
-            names |= gateway.local_limits(max(total_rate // 10, 1), total_rate)
+            names |= gateway.local_limits(capacity)
         temporary = " ".join(f"{name}_temp_path {name};"
                              for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
         recipe = gateway.copy_recipe("nginx.conf", folder, names)

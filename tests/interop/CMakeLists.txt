@@ -37,7 +37,7 @@ add_cases(caddy gateways # without its cases that wait for timeouts
           Caddy.test_broken_bodies_are_no_outage Caddy.test_odd_heads_are_no_outage
           Caddy.test_failing_application_is_no_outage Caddy.test_own_authentication_holds
           Caddy.test_authentication_after_the_check_holds Caddy.test_missing_token)
-add_cases(nginx_case gateways Nginx.test_limit)
+add_cases(nginx_case gateways Nginx.test_limit NginxFlood)
 add_cases(refusals_case refusals Nginx)
 add_cases(ext_authz_case ext_authz Istio.test_limit EnvoyGateway.test_limit)
 add_cases(envoy_case envoy Envoy.test_two_regions)

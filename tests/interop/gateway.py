@@ -180,11 +180,11 @@ def changes_of(diff):
     return {side(hunk, "+"): side(hunk, "-") for hunk in diff.split("@@\n")}
 
 
-def local_limits(key_rate, total_rate):
-    """The guide's change to nginx.conf for floods, with these requests a second, and bursts in proportion."""
+def local_limits(capacity):
+    """The guide's change to nginx.conf for floods, scaled to so many checks a second."""
     diff = re.search(r"## In a flood.*?```diff\n(.*?)```", (DOCS / "guides/gateways.md").read_text(), re.DOTALL)[1]
-    numbers = {"500": key_rate, "5000": total_rate, "1000": max(total_rate // 5, 1), "50": max(total_rate // 100, 1)}
-    return changes_of(re.sub(r"(?<==)\d+", lambda found: str(numbers[found[0]]), diff))
+    return changes_of(re.sub(r"(rate=|burst=|max_conns=|\+ +keepalive )(\d+)",
+                             lambda found: f"{found[1]}{max(round(int(found[2]) * capacity / 4000), 1)}", diff))
 
 
 def with_tls(name, text):
@@ -214,6 +214,7 @@ def copy_recipe(name, folder, replacements, tls=False):
     text = with_tls(name, text) if tls else text
     longest_first = sorted(replacements, key=len, reverse=True)
     text = re.sub("|".join(map(re.escape, longest_first)), lambda found: replacements[found[0]], text)
+    text = re.sub(r"10\.0\.0\.\d:7403", lambda found: replacements[found[0]], text)  # in the changed lines
     assert not re.search(r"10\.0\.0\.\d|[ \"]:80\b|listen 80", text), f"{name} has an address that is not on loopback"
     copy = folder / pathlib.Path(name).name
     copy.write_text(text)

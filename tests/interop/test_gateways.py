@@ -357,7 +357,7 @@ class Nginx(Recipe, unittest.TestCase):
     local_limits = staticmethod(gateway.local_limits)
 
     def test_local_limits_refuse_a_flooding_key_and_no_other(self):
-        proxy, flooder = self.limiting(self.local_limits(key_rate=1, total_rate=1000)), new_key()
+        proxy, flooder = self.limiting(self.local_limits(capacity=10)), new_key()
         responses = [proxy.ask("/keyed", flooder) for _ in range(20)]
         unchecked = {response.status for response in responses if "RateLimit" not in response.headers}
         self.assertEqual(unchecked, {429})
@@ -373,6 +373,34 @@ class Nginx(Recipe, unittest.TestCase):
         proxy = self.limiting(self.in_site(self.REDIRECTS))
         for path in ("/keyed/files", "/keyed/error"):
             gateway.spend(proxy, path, new_key())
+
+
+class NginxFlood(Fixtures, unittest.TestCase):
+    """The guide's change for floods, with one check under way for each `server` line."""
+    RECIPE, MODULES, start = Nginx.RECIPE, Nginx.MODULES, Nginx.start
+
+    def check_busy_then_dead(self, change, places):
+        region = self.enterContext(gateway.Region(BUILD, self.new_folder(), LIMITS, size=1)).start()
+        node, proxy = region.nodes[0], self.limiting(gateway.local_limits(capacity=10) | change, region)
+        expect(proxy, 403, "/closed", method="POST", body=b"data")
+
+        node.pause()
+        with concurrent.futures.ThreadPoolExecutor(10) as pool:
+            asked = [pool.submit(proxy.ask, "/keyed", new_key()) for _ in range(10)]
+            cluster.until("the excess is refused", lambda: sum(one.done() for one in asked) >= 10 - places)
+            node.resume()
+        outcomes = sorted((one.result().status, one.result().headers["Retry-After"]) for one in asked)
+        self.assertEqual(outcomes, [(200, None)] * places + [(429, "1")] * (10 - places))
+
+        node.kill()
+        for _ in range(10):
+            expect(proxy, 200, "/keyed", new_key())
+
+    def test_busy_nodes_refuse_and_dead_ones_fail_open(self):
+        self.check_busy_then_dead({}, places=6)
+
+    def test_one_dead_node_among_busy_ones_is_no_outage(self):
+        self.check_busy_then_dead({"10.0.0.2:7403": self.region.free_address()}, places=4)
 
 
 class NginxShortWait(Fixtures, unittest.TestCase):
@@ -466,11 +494,12 @@ class NginxLua(LuaModule, Nginx):
     RECIPE = "nginx-lua.conf"
 
     @staticmethod
-    def local_limits(**rates):
-        zones, limits = (new.replace(old, "") for old, new in gateway.local_limits(**rates).items())
+    def local_limits(capacity):
+        changed = "".join(gateway.local_limits(capacity).values())
+        zones, *limits = re.findall(r"limit_req.*\n", changed)
         check = re.search(r"`(access_by_lua_block \{.*?)`", (gateway.DOCS / "guides/gateways.md").read_text())[1]
         return before("# Headroom behind", zones) | {
-            "server_rewrite_by_lua_block { headroom:access() }": limits + check}
+            "server_rewrite_by_lua_block { headroom:access() }": "".join(limits) + check}
 
     def test_slot_is_released_after_an_internal_redirect(self):
         collect = "rewrite_by_lua_block { collectgarbage() collectgarbage() }"
