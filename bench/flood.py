@@ -2,7 +2,7 @@
 
     python3 bench/flood.py BUILD [--only NAME]... [--rounds N] [--seconds S] [--beside BUILD] [--publish]
 
-Prints the tables of docs/reference/benchmarks.md in about twenty minutes, and each load on standard error.
+Prints the tables of docs/reference/benchmarks.md in about half an hour, and each load on standard error.
 docs/internals/measuring.md has the method. The exit status is 1 if a required value was missed; an aim that was missed
 is only reported. BUILD needs the targets headroomd and load, and headroom-chaos for --beside."""
 import argparse
@@ -32,8 +32,8 @@ CURVE = (0.1, 0.25, 0.5, 1, 2, 3, 5, 10)
 SPENT_PART = 0.01  # of each load is for the spent keys of each plan
 DELAY_MS = 2
 WARM_S, CAPACITY_S, COLD_S = 2, 1, 1
-LOADS_PER_ROUND_MAX = 5
-CRASH_AT_S, CRASH_S = 1, 6
+LOADS_PER_ROUND_MAX, LOADS_PER_POINT_MAX = 12, 3
+CRASH_AT_S, FAILOVER_S, CRASH_S = 1, 2, 6
 PIPELINED_AIM = 0.95
 SMOKE_CAPACITY = 300  # so that a smoke run is no load
 
@@ -75,6 +75,9 @@ class Flood:
     def exact_part(self) -> float:
         return self.result.exact_per_second() / self.capacity
 
+    def honest_admitted(self) -> float:
+        return self.result.honest_admitted()
+
     def sent_part(self) -> float:
         return self.result.sent_per_second() / self.capacity
 
@@ -89,14 +92,14 @@ class Runs:
     many_keys: list[Flood]
     one_key: list[Flood]
     tenfold: list[Flood]
-    crash: Result
+    crashes: list[Flood]
 
     def threefold(self) -> list[Flood]:
         return self.many_keys + self.one_key
 
     def spent_admitted(self) -> int:
         """In all loads, steady or not."""
-        return sum(one.result.spent_admitted() for one in self.threefold() + self.tenfold) + self.crash.spent_admitted()
+        return sum(one.result.spent_admitted() for one in self.threefold() + self.tenfold + self.crashes)
 
 
 def summary(combine: Callable[[list[float]], float], floods: Sequence[Flood],
@@ -140,15 +143,18 @@ ROWS = (
         "at least 0.7", lambda value: value >= 0.7),
     Row("admissions by spent limits, in skipped loads too", ",", Runs.spent_admitted, "0", lambda value: value == 0),
     Row("honest checks admitted, when one spent key makes the excess", ".1%",
-        lambda runs: summary(statistics.mean, runs.one_key, lambda one: one.result.honest_admitted()),
+        lambda runs: summary(statistics.mean, runs.one_key, Flood.honest_admitted),
         "at least 99 %", lambda value: value >= 0.99),
+    Row("the same, with the skipped loads", ".1%",
+        lambda runs: statistics.mean(map(Flood.honest_admitted, runs.one_key))),
     Row("answers that are late, missing, or errors on which callers fail open", ".1%", failing_open,
         "under 1 %", lambda value: value < 0.01),
     Row("at ten times the capacity: exact decisions ÷ capacity", ".2f",
         lambda runs: summary(statistics.median, runs.tenfold, Flood.exact_part),
         "aim: 0.9", lambda value: value >= 0.9, is_aim=True),
-    Row("a crash at a fifth of the capacity: honest checks admitted", ".1%", lambda runs: runs.crash.honest_admitted(),
-        "at least 99 %", lambda value: value >= 0.99),
+    Row("a crash at a fifth of the capacity: honest checks admitted", ".1%",
+        lambda runs: summary(min, runs.crashes, Flood.honest_admitted), "at least 99 %", lambda value: value >= 0.99),
+    Row("the worst crash, with the skipped ones", ".1%", lambda runs: min(map(Flood.honest_admitted, runs.crashes))),
 )
 
 
@@ -199,10 +205,13 @@ class Trial:
         """Also tells whether the servers' core has kept this speed."""
         began_at = time.monotonic()
         result = self.offer(what, rate, groups)
-        is_steady = self.options.probe.has_kept(speed, began_at, began_at + self.options.seconds)
-        if not is_steady:
-            lab.note("    the host's speed changed")
-        return result, is_steady or self.options.smoke
+        return result, self.has_kept(speed, began_at, self.options.seconds)
+
+    def has_kept(self, speed: float, began_at: float, seconds: float) -> bool:
+        if self.options.probe.has_kept(speed, began_at, began_at + seconds) or self.options.smoke:
+            return True
+        lab.note("    the host's speed changed")
+        return False
 
 
 def run_flood(trial: Trial, region: Region, case: Case, what: str, times: float, groups: Sequence[Group]) -> Flood:
@@ -224,28 +233,40 @@ def run_floods(rounds: int, run_one: Callable[[], Flood]) -> list[Flood]:
     return floods
 
 
-def run_crash(trial: Trial, region: Region, rate: int, spent: Sequence[Group]) -> Result:
-    """The generator has no failover, so over RPC it asks only the survivors. nginx asks all."""
-    victim = region.nodes[-1]
-    addresses = [one for one in trial.generator.addresses if one != f"{victim.host}:{victim.rpc_port}"]
-    seconds = CRASH_AT_S + 1 if trial.options.smoke else CRASH_S
-    load = dataclasses.replace(trial.generator, addresses=addresses).start(seconds, rate, with_spent(spent))
-    time.sleep(CRASH_AT_S)
-    victim.kill()
-    return report(f"{trial.name}, a crash", flood_lab.result_of(load, seconds))
+def start_case(stack: contextlib.ExitStack, options: argparse.Namespace, case: Case) -> tuple[Region, Trial]:
+    region = Region(stack, options.nodes, case.workers)
+    region.start()
+    if case.is_nginx:
+        trial = Trial(options, case.name, region.through_nginx(stack, options.build), region.degraded)
+    else:
+        trial = Trial(options, case.name, region.over_rpc(options.build, case.has_ids))
+    if case.is_nginx and options.nginx_core < 1:
+        region.slow_down(options.nginx_core)
+    trial.warm_up()
+    return region, trial
+
+
+def run_crash(options: argparse.Namespace, case: Case) -> Flood:
+    """In a region of its own. The generator has no failover, so over RPC it asks only the survivors. nginx asks all."""
+    with contextlib.ExitStack() as stack:
+        region, trial = start_case(stack, options, case)
+        groups, victim = with_spent(region.spend()), region.nodes[-1]
+        capacity, speed = trial.capacity()
+        generator = region.through_nginx(stack, options.build, capacity) if case.has_local_limits else trial.generator
+        addresses = [one for one in generator.addresses if one != f"{victim.host}:{victim.rpc_port}"]
+        seconds = CRASH_AT_S + 1 if options.smoke else CRASH_S
+        load = dataclasses.replace(generator, addresses=addresses).start(seconds, round(CALM * capacity), groups)
+
+        time.sleep(CRASH_AT_S)
+        crashed_at = time.monotonic()
+        victim.kill()
+        result = report(f"{case.name}, a crash at {capacity:,.0f}", flood_lab.result_of(load, seconds))
+        return Flood(capacity, result, trial.has_kept(speed, crashed_at, FAILOVER_S))
 
 
 def run_case(options: argparse.Namespace, case: Case) -> Runs:
     with contextlib.ExitStack() as stack:
-        region = Region(stack, options.nodes, case.workers)
-        region.start()
-        if case.is_nginx:
-            trial = Trial(options, case.name, region.through_nginx(stack, options.build), region.degraded)
-        else:
-            trial = Trial(options, case.name, region.over_rpc(options.build, case.has_ids))
-        if case.is_nginx and options.nginx_core < 1:
-            region.slow_down(options.nginx_core)
-        trial.warm_up()
+        region, trial = start_case(stack, options, case)
 
         def floods(rounds: int, what: str, times: float, has_flooder: bool = False) -> list[Flood]:
             spent = region.spend()
@@ -256,11 +277,7 @@ def run_case(options: argparse.Namespace, case: Case) -> Runs:
         rounds = options.rounds if case.is_required() else 1
         many_keys, one_key = floods(rounds, "many keys", FLOOD), floods(rounds, "one key", FLOOD, has_flooder=True)
         tenfold = [] if case.is_nginx else floods(1, "ten times", TENFOLD)
-
-        region.servers.settle()
-        rate, spent = CALM * statistics.median(one.capacity for one in many_keys + one_key), region.spend()
-        trial.offer("calm", rate, with_spent(spent))
-        return Runs(many_keys, one_key, tenfold, run_crash(trial, region, round(rate), spent))
+    return Runs(many_keys, one_key, tenfold, run_floods(1, lambda: run_crash(options, case)))
 
 
 def flood_table(cases: dict[Case, Runs]) -> str:
@@ -276,7 +293,7 @@ def misses(cases: dict[Case, Runs]) -> list[str]:
 
 def curve_point(trial: Trial, speed: float, rate: float) -> tuple[float, Result]:
     """The first load at this speed, or else the last one."""
-    for _ in range(LOADS_PER_ROUND_MAX):
+    for _ in range(LOADS_PER_POINT_MAX):
         if trial.generator.protocol == "rpc":
             trial.warm_up()
         result, is_steady = trial.offer_at_speed(speed, f"{rate:,.0f} a second", rate)
