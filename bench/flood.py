@@ -32,8 +32,9 @@ CURVE = (0.1, 0.25, 0.5, 1, 2, 3, 5, 10)
 SPENT_PART = 0.01  # of each load is for the spent keys of each plan
 DELAY_MS = 2
 WARM_S, CAPACITY_S, COLD_S = 2, 1, 1
-LOADS_PER_ROUND_MAX, LOADS_PER_POINT_MAX = 12, 3
-CRASH_AT_S, FAILOVER_S, CRASH_S = 1, 2, 6
+LOADS_PER_ROUND_MAX = 12
+OPTIONAL_LOADS_MAX = 3  # for a figure without a requirement
+CRASHES, CRASH_AT_S, CRASH_S = 3, 1, 6
 PIPELINED_AIM = 0.95
 SMOKE_CAPACITY = 300  # so that a smoke run is no load
 
@@ -92,14 +93,15 @@ class Runs:
     many_keys: list[Flood]
     one_key: list[Flood]
     tenfold: list[Flood]
-    crashes: list[Flood]
+    crashes: list[Result]
 
     def threefold(self) -> list[Flood]:
         return self.many_keys + self.one_key
 
     def spent_admitted(self) -> int:
         """In all loads, steady or not."""
-        return sum(one.result.spent_admitted() for one in self.threefold() + self.tenfold + self.crashes)
+        results = [one.result for one in self.threefold() + self.tenfold] + self.crashes
+        return sum(map(Result.spent_admitted, results))
 
 
 def summary(combine: Callable[[list[float]], float], floods: Sequence[Flood],
@@ -153,8 +155,9 @@ ROWS = (
         lambda runs: summary(statistics.median, runs.tenfold, Flood.exact_part),
         "aim: 0.9", lambda value: value >= 0.9, is_aim=True),
     Row("a crash at a fifth of the capacity: honest checks admitted", ".1%",
-        lambda runs: summary(min, runs.crashes, Flood.honest_admitted), "at least 99 %", lambda value: value >= 0.99),
-    Row("the worst crash, with the skipped ones", ".1%", lambda runs: min(map(Flood.honest_admitted, runs.crashes))),
+        lambda runs: statistics.median(map(Result.honest_admitted, runs.crashes)),
+        "at least 99 %", lambda value: value >= 0.99),
+    Row("the same, in the worst crash", ".1%", lambda runs: min(map(Result.honest_admitted, runs.crashes))),
 )
 
 
@@ -205,13 +208,10 @@ class Trial:
         """Also tells whether the servers' core has kept this speed."""
         began_at = time.monotonic()
         result = self.offer(what, rate, groups)
-        return result, self.has_kept(speed, began_at, self.options.seconds)
-
-    def has_kept(self, speed: float, began_at: float, seconds: float) -> bool:
-        if self.options.probe.has_kept(speed, began_at, began_at + seconds) or self.options.smoke:
-            return True
-        lab.note("    the host's speed changed")
-        return False
+        is_steady = self.options.probe.has_kept(speed, began_at, began_at + self.options.seconds)
+        if not is_steady:
+            lab.note("    the host's speed changed")
+        return result, is_steady or self.options.smoke
 
 
 def run_flood(trial: Trial, region: Region, case: Case, what: str, times: float, groups: Sequence[Group]) -> Flood:
@@ -225,10 +225,10 @@ def run_flood(trial: Trial, region: Region, case: Case, what: str, times: float,
         return Flood(capacity, *trial.offer_at_speed(speed, f"{what} at {capacity:,.0f}", times * capacity, groups))
 
 
-def run_floods(rounds: int, run_one: Callable[[], Flood]) -> list[Flood]:
+def run_floods(rounds: int, loads_max: int, run_one: Callable[[], Flood]) -> list[Flood]:
     """Until so many were steady. Whether one counts never depends on its result."""
     floods: list[Flood] = []
-    while len(steady(floods)) < rounds and len(floods) < rounds * LOADS_PER_ROUND_MAX:
+    while len(steady(floods)) < rounds and len(floods) < loads_max:
         floods.append(run_one())
     return floods
 
@@ -246,22 +246,20 @@ def start_case(stack: contextlib.ExitStack, options: argparse.Namespace, case: C
     return region, trial
 
 
-def run_crash(options: argparse.Namespace, case: Case) -> Flood:
+def run_crash(options: argparse.Namespace, case: Case) -> Result:
     """In a region of its own. The generator has no failover, so over RPC it asks only the survivors. nginx asks all."""
     with contextlib.ExitStack() as stack:
         region, trial = start_case(stack, options, case)
         groups, victim = with_spent(region.spend()), region.nodes[-1]
-        capacity, speed = trial.capacity()
+        capacity, _ = trial.capacity()
         generator = region.through_nginx(stack, options.build, capacity) if case.has_local_limits else trial.generator
         addresses = [one for one in generator.addresses if one != f"{victim.host}:{victim.rpc_port}"]
         seconds = CRASH_AT_S + 1 if options.smoke else CRASH_S
         load = dataclasses.replace(generator, addresses=addresses).start(seconds, round(CALM * capacity), groups)
 
         time.sleep(CRASH_AT_S)
-        crashed_at = time.monotonic()
         victim.kill()
-        result = report(f"{case.name}, a crash at {capacity:,.0f}", flood_lab.result_of(load, seconds))
-        return Flood(capacity, result, trial.has_kept(speed, crashed_at, FAILOVER_S))
+        return report(f"{case.name}, a crash at {capacity:,.0f}", flood_lab.result_of(load, seconds))
 
 
 def run_case(options: argparse.Namespace, case: Case) -> Runs:
@@ -272,12 +270,14 @@ def run_case(options: argparse.Namespace, case: Case) -> Runs:
             spent = region.spend()
             flooder = dataclasses.replace(spent[0], keys=1, part=1 - options.honest / FLOOD - len(spent) * SPENT_PART)
             groups = with_spent(spent, flooder) if has_flooder else with_spent(spent)
-            return run_floods(rounds, lambda: run_flood(trial, region, case, what, times, groups))
+            loads_max = rounds * LOADS_PER_ROUND_MAX if case.is_required() and times == FLOOD else OPTIONAL_LOADS_MAX
+            return run_floods(rounds, loads_max, lambda: run_flood(trial, region, case, what, times, groups))
 
         rounds = options.rounds if case.is_required() else 1
         many_keys, one_key = floods(rounds, "many keys", FLOOD), floods(rounds, "one key", FLOOD, has_flooder=True)
         tenfold = [] if case.is_nginx else floods(1, "ten times", TENFOLD)
-    return Runs(many_keys, one_key, tenfold, run_floods(1, lambda: run_crash(options, case)))
+    crashes = [run_crash(options, case) for _ in range(1 if options.smoke else CRASHES)]
+    return Runs(many_keys, one_key, tenfold, crashes)
 
 
 def flood_table(cases: dict[Case, Runs]) -> str:
@@ -293,7 +293,7 @@ def misses(cases: dict[Case, Runs]) -> list[str]:
 
 def curve_point(trial: Trial, speed: float, rate: float) -> tuple[float, Result]:
     """The first load at this speed, or else the last one."""
-    for _ in range(LOADS_PER_POINT_MAX):
+    for _ in range(OPTIONAL_LOADS_MAX):
         if trial.generator.protocol == "rpc":
             trial.warm_up()
         result, is_steady = trial.offer_at_speed(speed, f"{rate:,.0f} a second", rate)
