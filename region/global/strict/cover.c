@@ -272,6 +272,7 @@ void hr_cover_switch(struct hr_cover *cover, uint32_t region, const struct hr_ca
     for (uint32_t i = 0; i < HR_COVER_WINDOWS; i++) {
         follow_link(&cover->windows[i].rows[region], to);
     }
+    cover->is_far[region] = false;
 }
 
 void hr_cover_advance(struct hr_cover *cover, struct hr_cover_when when, const struct hr_cap_context *context)
@@ -418,7 +419,11 @@ static bool is_in_range(const struct hr_cover *cover, const struct hr_cover_reco
 bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cover_record *record, uint32_t message)
 {
     hr_assert(from != cover->self);
-    struct hr_cover_window *window = is_in_range(cover, record) ? find_or_open(cover, record->label) : NULL;
+    if (!is_in_range(cover, record)) {
+        return false;
+    }
+    struct hr_cover_window *window = find_or_open(cover, record->label);
+    cover->is_far[from] = window == NULL;
     if (window == NULL) {
         return false;
     }

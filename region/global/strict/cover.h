@@ -143,6 +143,7 @@ struct hr_cover {
     int64_t request, used_before; /* the last denied cost until as much is spent, else 0; the usage at that denial */
     hr_ns ask_again_at, back_off;
     bool is_asking;                      /* denied or low: send to all regions now */
+    bool is_far[HR_REGIONS_MAX];         /* each region's last record was about a window that is not kept here */
     uint32_t low_inside[HR_REGIONS_MAX]; /* the epoch to which each region has lowered from its current window on */
     int64_t base_shares_before[HR_REGIONS_MAX], base_shares[HR_REGIONS_MAX];
     struct hr_cover_window windows[HR_COVER_WINDOWS];

@@ -563,6 +563,16 @@ static bool is_of_interest(const struct hr_cover *cover, const struct hr_cover_w
            is_in_use(window, cover->rule->count);
 }
 
+/* A peer whose clock is in a distant window cannot answer about this one. An idle counter stops asking it once the
+ * epoch is adopted, or the two would keep each other promoted for as long as their clocks differ. */
+static bool awaits_epoch(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t peer)
+{
+    if (cover->is_far[peer] && cover->is_adopted_by_all && demand_of(cover) == 0) {
+        return false;
+    }
+    return window->epoch_done != cover->epoch;
+}
+
 bool hr_cover_next_record(struct hr_cover *cover, uint32_t place, uint32_t to, uint32_t message,
                           const struct hr_cap_context *context, struct hr_cover_record *ret_record)
 {
@@ -584,7 +594,7 @@ bool hr_cover_next_record(struct hr_cover *cover, uint32_t place, uint32_t to, u
         row->message != 0 && !row->has_arrived && since > hr_cap_link_retry(context->links[to], context->times);
     /* A peer acknowledges and drops records if it has no room for the counter, or does not hold its partition yet. So a
      * record is repeated while its units are unconfirmed, or an epoch waits for it. */
-    bool is_changing = window->epoch_done != cover->epoch || hr_cover_is_returning(cover);
+    bool is_changing = awaits_epoch(cover, window, to) || hr_cover_is_returning(cover);
     bool is_awaited = window->label == cover->when.label &&
                       (row->out != row->received || (is_changing && (record.low != cover->epoch || record.asks)));
     bool is_old = (record.demand > 0 || is_awaited) && since > (is_awaited ? 1 : 30) * period_ns(cover, context->times);

@@ -322,6 +322,50 @@ static void a_slow_customer_with_large_requests_is_served_without_retries(void *
     }
 }
 
+/* Region 0 is in window 1 and in a new epoch. Region 1 acknowledges its records, but reports only on `peer_label`.
+ * Returns the number of records that region 0 sends at five visits. */
+static uint32_t count_questions(int64_t peer_label, bool is_adopted, int64_t demand)
+{
+    struct hr_escrow escrow = {.label = 1};
+    struct hr_cap_link link = {.peer = 1};
+    const struct hr_cap_times times = hr_cap_times_of(100 * HR_NS_PER_MS, 5 * HR_NS_PER_S);
+    struct hr_cap_context context = {.times = &times, .links = {NULL, &link}};
+    const struct hr_cover_begin begin = {.before = &EVEN,
+                                         .rule = &ALONE,
+                                         .epoch = 2,
+                                         .boot = 1,
+                                         .forfeits_until = HR_COVER_NO_LABEL,
+                                         .escrow = &escrow,
+                                         .when = {.label = 1, .length_ns = 60 * HR_NS_PER_S}};
+    const struct hr_cover_record report = {.label = peer_label, .boot = 1, .epoch = 2, .low = 2, .asks = true};
+    struct hr_cover cover;
+    struct hr_cover_record record;
+    uint32_t count = 0;
+    hr_cover_init(&cover, &begin, &context);
+    cover.demand = demand;
+    if (is_adopted) {
+        hr_cover_note_adoption(&cover);
+    }
+    for (uint32_t message = 1; message <= 5; message++) {
+        context.now += 2 * HR_NS_PER_S;
+        count += hr_cover_next_record(&cover, hr_cover_place(1), 1, message, &context, &record);
+        cover.windows[hr_cover_place(1)].rows[1].has_arrived = true;
+        (void)hr_cover_receive(&cover, 1, &report, message);
+    }
+    assert_int_equal(escrow.permission, 500);
+    return count;
+}
+
+static void an_idle_count_stops_asking_a_peer_in_a_distant_window(void **state)
+{
+    (void)state;
+    assert_int_equal(count_questions(30000, true, 0), 1);
+    assert_int_equal(count_questions(-1, true, 0), 1);
+    assert_int_equal(count_questions(2, true, 0), 5);
+    assert_int_equal(count_questions(30000, false, 0), 5);
+    assert_int_equal(count_questions(30000, true, 1024), 5);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -336,6 +380,7 @@ int main(void)
         cmocka_unit_test(the_loans_of_a_denied_request_return_while_small_requests_go_on),
         cmocka_unit_test(a_slow_customer_is_never_denied_and_moves_units_rarely),
         cmocka_unit_test(a_slow_customer_with_large_requests_is_served_without_retries),
+        cmocka_unit_test(an_idle_count_stops_asking_a_peer_in_a_distant_window),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
