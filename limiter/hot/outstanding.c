@@ -154,6 +154,18 @@ void hr_outstanding_renumber(struct hr_limiter *limiter, const struct hr_cell *c
     }
 }
 
+void hr_outstanding_void(struct hr_limiter *limiter, const struct hr_cell *cell)
+{
+    if ((cell->flags & HR_CELL_OUTSTANDING) == 0) {
+        return;
+    }
+    struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, cell->id);
+    if (record != NULL) {
+        record->version = 0;
+        hr_outstanding_recall(limiter->outstanding, record);
+    }
+}
+
 /* The record of an open counter, if units were granted from its cell. */
 static const struct hr_outstanding *record_of(const struct hr_limiter *limiter, const struct hr_touched *touched)
 {

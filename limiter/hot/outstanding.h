@@ -110,6 +110,10 @@ bool hr_limiter_has_outstanding(const struct hr_limiter *limiter);
 /* The count of a quota's cell has moved from the period `from` to another anchor day or calendar. */
 void hr_outstanding_renumber(struct hr_limiter *limiter, const struct hr_cell *cell, int64_t from);
 
+/* Another region has reset the counter, which cannot wait for a recall. Its blocks are recalled now, and their units do
+ * not come back, because the count no longer has them. Not for a bucket, whose debt keeps them. */
+void hr_outstanding_void(struct hr_limiter *limiter, const struct hr_cell *cell);
+
 /* The outstanding units in an open quota, which `remaining` shows as free. 0 for other algorithms. */
 struct hr_touched;
 uint64_t hr_outstanding_in_quota(const struct hr_limiter *limiter, const struct hr_touched *touched);

@@ -5,6 +5,7 @@
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/decide/penalty.h"
+#include "limiter/hot/outstanding.h"
 #include "limiter/loose/codec.h"
 #include "limiter/loose/discards.h"
 #include "limiter/loose/merge.h"
@@ -506,6 +507,9 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
         hr_usage_enter_epoch(&counter, report->epoch);
         if (!hr_defect(RESET_LOCAL)) {
             hr_cell_clear(limiter, cell, version, &context);
+        }
+        if (!hr_algorithm_is_bucket(version->rule.algorithm)) {
+            hr_outstanding_void(limiter, cell);
         }
         limiter->changes.wants_flush |= version->rule.algorithm == HR_STRIKES;
     }

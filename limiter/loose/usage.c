@@ -312,6 +312,9 @@ void hr_usage_note_undo(struct hr_cell *cell, const struct hr_version *version, 
 {
     if ((has_totals(cell, version, context) || version->is_dormant) && (cell->flags & HR_CELL_USAGE) != 0) {
         struct hr_usage_counter counter = hr_usage_open(cell, version, context);
+        if (counter.kind == HR_USAGE_PERIODIC && counter.level == 0) { /* a refund may have taken some of the units */
+            cost = hr_min(cost, hr_usage_net(&counter));
+        }
         add_refunded(&counter, cost);
     }
 }

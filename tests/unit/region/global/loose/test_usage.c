@@ -1,6 +1,7 @@
 /* Loose caps: how usage is shared, lost, recovered and reset. */
 #include <stdio.h>
 
+#include "limiter/hot/outstanding.h"
 #include "tests/unit/region/global/loose/world.h"
 
 static void every_algorithm_is_whole_in_one_region_and_then_spent_in_all(void **state)
@@ -347,6 +348,81 @@ static void a_reset_clears_usage_that_was_not_reported(void **state)
     }
 }
 
+struct block {
+    struct hr_outstanding_pool pool;
+    _Alignas(64) uint8_t memory[4096];
+    struct hr_outstanding *record;
+    struct hr_unspent unspent;
+};
+
+/* Grants a hot block in A, of the counter that was reported first. */
+static void grant_block(struct block *block, uint64_t units)
+{
+    struct fixture *region = &world.regions[A];
+    const struct hr_counter counter = {.id = world.sent[0].report.id, .name = world.sent[0].report.rule.name};
+    struct hr_outstanding_view view;
+    memset(block, 0, sizeof(*block));
+    hr_outstanding_pool_init(&block->pool, 1, &(struct hr_bump){.at = block->memory});
+    hr_limiter_attach_outstanding(region->limiter, &block->pool);
+    block->record = hr_outstanding_open(region->limiter, counter, hr_hot_digest(&world.limit.rule));
+    assert_non_null(block->record);
+    assert_true(hr_outstanding_view(region->limiter, block->record, 0, region->now, &view));
+    assert_true(hr_outstanding_grant(region->limiter, block->record, units, region->now));
+    block->record->holders = 1;
+    block->unspent = (struct hr_unspent){.units = units, .window = view.window};
+}
+
+static void return_block(struct block *block)
+{
+    struct fixture *region = &world.regions[A];
+    hr_outstanding_release(region->limiter, block->record, block->unspent.units, region->now);
+    hr_outstanding_give_back(region->limiter, block->record, &block->unspent, region->now);
+    hr_outstanding_close(region->limiter, block->record);
+}
+
+static void a_block_from_before_a_reset_elsewhere_frees_no_later_usage(void **state)
+{
+    (void)state;
+    const int algorithms[] = {HR_QUOTA, HR_FIXED_WINDOW, HR_SLIDING_WINDOW};
+    for (size_t i = 0; i < COUNT(algorithms); i++) {
+        struct block block;
+        start(slow(algorithms[i], 100));
+        take(A, 10);
+        run_ms(5000);
+        grant_block(&block, 20);
+        reset(B);
+        take(B, 30);
+        run_ms(100);
+        const bool was_recalled = block.record->is_recalled;
+        return_block(&block);
+        run_ms(5000);
+        assert_remaining(70);
+        assert_true(was_recalled);
+        finish();
+    }
+}
+
+static void a_block_that_was_refunded_elsewhere_is_not_refunded_again(void **state)
+{
+    (void)state;
+    const int algorithms[] = {HR_QUOTA, HR_FIXED_WINDOW};
+    for (size_t i = 0; i < COUNT(algorithms); i++) {
+        struct block block;
+        start(slow(algorithms[i], 100));
+        take(A, 10);
+        run_ms(5000);
+        grant_block(&block, 20);
+        run_ms(5000);
+        assert_true(refund(B, 25));
+        run_ms(5000);
+        return_block(&block);
+        take(A, 40);
+        run_ms(5000);
+        assert_remaining(60);
+        finish();
+    }
+}
+
 static void resets_in_all_regions_free_once_despite_lost_and_replayed_reports(void **state)
 {
     (void)state;
@@ -467,6 +543,8 @@ int main(void)
         cmocka_unit_test(a_limit_that_is_loose_again_is_shared_from_then_on),
         cmocka_unit_test(the_largest_costs_overflow_nothing),
         cmocka_unit_test(a_reset_clears_usage_that_was_not_reported),
+        cmocka_unit_test(a_block_from_before_a_reset_elsewhere_frees_no_later_usage),
+        cmocka_unit_test(a_block_that_was_refunded_elsewhere_is_not_refunded_again),
         cmocka_unit_test(resets_in_all_regions_free_once_despite_lost_and_replayed_reports),
         cmocka_unit_test(a_reset_outlasts_a_partition_and_a_hand_over),
         cmocka_unit_test(an_old_reset_does_not_clear_a_region_that_has_forgotten_it),
