@@ -44,10 +44,12 @@ func countersOf(round, group, user int) []counter {
 }
 
 func limitsFile(onUnavailable string) string {
+	// It is about noon in this zone, so the year does not end during the test.
+	zone := fmt.Sprintf("Etc/GMT%+d", time.Now().UTC().Hour()-12)
 	text := "limits:\n"
 	for _, c := range countersOf(0, 0, 0) {
-		text += fmt.Sprintf("  - {name: %s, key: [%[1]s], quota: %d/year, durability: reserved, on_unavailable: %s}\n",
-			c.quota, c.limit, onUnavailable)
+		text += fmt.Sprintf("  - {name: %s, key: [%[1]s], quota: %d/year, time_zone: %s, "+
+			"durability: reserved, on_unavailable: %s}\n", c.quota, c.limit, zone, onUnavailable)
 	}
 	return text
 }
@@ -61,9 +63,6 @@ type run struct {
 func startRun(t *testing.T, onUnavailable string) *run {
 	if *headroomd == "" {
 		t.Skip("needs -headroomd")
-	}
-	if now := time.Now().UTC(); now.Add(time.Hour).Year() != now.Add(-time.Minute).Year() {
-		t.Skip("the quotas' period may end during the test")
 	}
 	return &run{startCluster(t, limitsFile(onUnavailable)), newHistory(), time.Now()}
 }
