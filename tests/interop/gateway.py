@@ -183,7 +183,7 @@ def changes_of(diff):
 def local_limits(capacity):
     """The guide's change to nginx.conf for floods, scaled to so many checks a second."""
     diff = re.search(r"## In a flood.*?```diff\n(.*?)```", (DOCS / "guides/gateways.md").read_text(), re.DOTALL)[1]
-    return changes_of(re.sub(r"(rate=|burst=|max_conns=|\+ +keepalive )(\d+)",
+    return changes_of(re.sub(r"(rate=|burst=|max_conns=)(\d+)",
                              lambda found: f"{found[1]}{max(round(int(found[2]) * capacity / 4000), 1)}", diff))
 
 
