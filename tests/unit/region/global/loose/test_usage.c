@@ -385,7 +385,7 @@ static void a_block_from_before_a_reset_elsewhere_frees_no_later_usage(void **st
     (void)state;
     const int algorithms[] = {HR_QUOTA, HR_FIXED_WINDOW, HR_SLIDING_WINDOW};
     for (size_t i = 0; i < COUNT(algorithms); i++) {
-        struct block block;
+        static struct block block;
         start(slow(algorithms[i], 100));
         take(A, 10);
         run_ms(5000);
@@ -407,7 +407,7 @@ static void a_block_that_was_refunded_elsewhere_is_not_refunded_again(void **sta
     (void)state;
     const int algorithms[] = {HR_QUOTA, HR_FIXED_WINDOW};
     for (size_t i = 0; i < COUNT(algorithms); i++) {
-        struct block block;
+        static struct block block;
         start(slow(algorithms[i], 100));
         take(A, 10);
         run_ms(5000);
