@@ -181,7 +181,8 @@ class StrictCap(unittest.TestCase):
             return status
 
         folder, statuses = self.enterContext(tempfile.TemporaryDirectory()), []
-        limits = f"limits: [{{name: credits, key: [api_key], quota: {amount}/year, cost: {cost}, scope: global}}]\n"
+        limits = (f"limits: [{{name: credits, key: [api_key], quota: {amount}/year, cost: {cost}, scope: global, "
+                  "reserve: 0%}]\n")  # as the manual says: a retained share is not lent until late in its period
         world = self.enterContext(cluster.Cluster(BUILD, folder, limits, size=2, deadline="2s"))
         for node, region in zip(world.nodes, ("eu", "us")):
             node.write(region=region)
