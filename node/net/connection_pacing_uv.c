@@ -15,6 +15,9 @@
 #define READING_NS_MAX (HR_NS_PER_MS / 2)
 #define ROUND_CONNECTIONS_MAX 64U
 
+/* All that is read is served at once. The checks in a whole buffer would take several times READING_NS_MAX. */
+#define PACED_READ_BYTES (16U << 10)
+
 /* A turn counts for at most this long in a wait, so that a pause of the process is not taken for an overload. */
 #define TURN_NS_MAX (10 * HR_NS_PER_MS)
 
@@ -98,6 +101,11 @@ static bool is_paced(const struct hr_connection *connection)
     return !connection->is_member && connection->door != HR_DOOR_OPERATOR;
 }
 
+static bool is_time_used_up(const struct hr_read_pacing *pacing, hr_ns now)
+{
+    return pacing->has_read && now - pacing->first_read_at >= READING_NS_MAX;
+}
+
 static bool has_time(struct hr_connections *all)
 {
     struct hr_read_pacing *pacing = &all->pacing;
@@ -109,7 +117,7 @@ static bool has_time(struct hr_connections *all)
         pacing->has_read = true;
         pacing->first_read_at = now;
     }
-    pacing->is_out_of_time = now - pacing->first_read_at >= READING_NS_MAX;
+    pacing->is_out_of_time = is_time_used_up(pacing, now);
     return !pacing->is_out_of_time;
 }
 
@@ -132,6 +140,7 @@ void hr_connections_renew_pacing(struct hr_connections *connections, hr_ns now)
     connections->pacing = (struct hr_read_pacing){.round = before.is_out_of_time ? before.round : before.round + 1,
                                                   .running_ns = before.running_ns + turn_ns,
                                                   .last_turn_wait_ns = before.wait_ns,
+                                                  .was_last_turn_full = is_time_used_up(&before, now),
                                                   .turn_at = now};
     if (!before.is_out_of_time) {
         fill_round_from_queue(connections);
@@ -141,6 +150,11 @@ void hr_connections_renew_pacing(struct hr_connections *connections, hr_ns now)
 hr_ns hr_connections_read_wait(const struct hr_connections *connections)
 {
     return connections->pacing.last_turn_wait_ns;
+}
+
+bool hr_connections_was_turn_full(const struct hr_connections *connections)
+{
+    return connections->pacing.was_last_turn_full;
 }
 
 /* --- libuv's callbacks --- */
@@ -161,6 +175,11 @@ void hr_connection_on_paced_alloc(uv_handle_t *handle, size_t suggested, uv_buf_
         hr_connection_on_alloc(handle, suggested, ret_buffer);
     } else {
         hr_connection_on_other_alloc(handle, suggested, ret_buffer);
+    }
+
+    const bool is_in_large_request = connection->kept_bytes > HR_LEFT_OVER_SMALL;
+    if (is_paced(connection) && connection->coded == NULL && !is_in_large_request) {
+        ret_buffer->len = hr_min(ret_buffer->len, (size_t)PACED_READ_BYTES);
     }
 }
 

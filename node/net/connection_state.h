@@ -130,11 +130,12 @@ struct hr_connection {
     uv_shutdown_t shutdown;
 };
 
-/* The reads from clients. All but the first three fields are of this turn. */
+/* The reads from clients. All but the first four fields are of this turn. */
 struct hr_read_pacing {
     uint64_t round;
     hr_ns running_ns; /* the clock for waits, which leaves out pauses */
     hr_ns last_turn_wait_ns;
+    bool was_last_turn_full;
     hr_ns turn_at, first_read_at;
     hr_ns wait_ns; /* the longest that the bytes read have waited */
     uint32_t skipped_count;

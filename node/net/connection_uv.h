@@ -195,6 +195,9 @@ hr_ns hr_connections_deadline(const struct hr_connections *connections);
 /* The longest that a request of the last turn has waited to be read. Only a node with peers makes requests wait. */
 hr_ns hr_connections_read_wait(const struct hr_connections *connections);
 
+/* True if the last turn used up its time for clients' requests. */
+bool hr_connections_was_turn_full(const struct hr_connections *connections);
+
 /* The first step of a clean stop: codecs tell their clients to go elsewhere. The count is of those that are still
  * there; any thread may ask for it. */
 void hr_connections_drain_doors(struct hr_connections *connections);

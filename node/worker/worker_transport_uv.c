@@ -277,7 +277,8 @@ void hr_worker_write_out(struct hr_worker *worker, struct hr_now now)
 }
 
 /* A write to another node costs more than a decision. So while turns read a lot, outgoing packets wait to be sent
- * together with the next turn's. Under light load they are sent at once. */
+ * together with the next turn's. Under light load they are sent at once. So they are after a full turn: the next is
+ * likely to be as long, and on a shared processor it may begin many milliseconds later. */
 bool hr_worker_may_hold_packets(struct hr_worker *worker, hr_ns now)
 {
     uint64_t bytes_in = hr_connections_stats(worker->connections)->bytes_in;
@@ -285,7 +286,8 @@ bool hr_worker_may_hold_packets(struct hr_worker *worker, hr_ns now)
     bool is_busy =
         bytes_in - worker->bytes_in >= BUSY_READ_BYTES && worker->peers != NULL && worker->phase == HR_WORKER_SERVING;
     worker->bytes_in = bytes_in;
-    if (is_busy && (worker->held_since == 0 || now - worker->held_since < HR_PACKETS_HELD_NS_MAX)) {
+    const bool has_time = worker->held_since == 0 || now - worker->held_since < HR_PACKETS_HELD_NS_MAX;
+    if (is_busy && has_time && !hr_connections_was_turn_full(worker->connections)) {
         if (worker->held_since == 0) {
             worker->held_since = now;
         }

@@ -180,6 +180,31 @@ static void back_pressure_on_one_client_is_no_wait_to_be_read(void **state)
     close_node(&node);
 }
 
+static void a_turn_serves_only_a_part_of_a_backlog_and_is_then_full(void **state)
+{
+    (void)state;
+    static char requests[3000 * REQUEST_BYTES];
+    struct node node = {0};
+    for (size_t at = 0; at < sizeof(requests); at += REQUEST_BYTES) {
+        memcpy(requests + at, request, REQUEST_BYTES);
+    }
+    open_node(&node);
+    const int fd = connect_to(&node);
+    assert_int_equal(send(fd, requests, sizeof(requests), 0), sizeof(requests));
+
+    for (uint32_t turns = 0; node.served < sizeof(requests) / REQUEST_BYTES; turns++) {
+        assert_true(turns < TURNS_MAX);
+        const uint32_t before = node.served;
+        take_turn(&node);
+        assert_in_range(node.served - before, 0, (16U << 10) / REQUEST_BYTES + 1);
+        assert_true(node.served == before || hr_connections_was_turn_full(node.connections));
+    }
+    take_turn(&node);
+    assert_false(hr_connections_was_turn_full(node.connections));
+    (void)close(fd);
+    close_node(&node);
+}
+
 static void new_connections_do_not_keep_an_old_one_from_its_turn(void **state)
 {
     (void)state;
@@ -274,6 +299,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(back_pressure_on_one_client_is_no_wait_to_be_read),
+        cmocka_unit_test(a_turn_serves_only_a_part_of_a_backlog_and_is_then_full),
         cmocka_unit_test(new_connections_do_not_keep_an_old_one_from_its_turn),
         cmocka_unit_test(many_connections_take_turns_and_few_are_polled),
         cmocka_unit_test(a_stop_also_ends_the_reads_of_queued_connections),
