@@ -12,6 +12,11 @@
 /* The heaviest keys are refused on arrival once requests wait for this fraction of the longest wait. */
 #define SHED_PARTS 4
 
+/* The queue is congested once a check expires while most flows wait: for this long, or until it is empty. It then
+ * holds only enough checks to keep the window full. */
+#define CONGESTED_NS HR_NS_PER_S
+#define CONGESTED_CHECKS_MAX 256U
+
 /* --- refusing --- */
 
 void hr_router_count_overload(struct hr_router *router, hr_ns now)
@@ -122,23 +127,25 @@ struct hr_fair_keys hr_router_fair_keys_of(const struct hr_router *router, const
 /* A flow may grow only while it is shorter than the room that is left. So the heaviest are refused first, and however
  * many they are, they leave room for the others.
  *
- * While most flows wait and checks are about to expire, each flow queues only one. A refusal after the wait costs
- * more than one on arrival. */
+ * A congested queue stays short, because a refusal after the wait costs more than one on arrival. A few long flows
+ * cannot fill it. */
 bool hr_router_may_queue(const struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes,
                          hr_ns now)
 {
     const struct hr_fair_queue *queue = &router->queue;
-    const uint32_t length = hr_fair_queue_flow_length(queue, keys);
-    if (length > 0 && queue->turn_count > HR_FAIR_FLOWS / 2 &&
-        now - hr_fair_queue_oldest_at(queue) >= queued_ns_max(router) / 8 * 7) {
+    if (now < router->congested_until && queue->count >= CONGESTED_CHECKS_MAX &&
+        queue->turn_count >= CONGESTED_CHECKS_MAX / 2) {
         return false;
     }
-    return length < hr_router_room_for_checks(router, params_bytes);
+    return hr_fair_queue_flow_length(queue, keys) < hr_router_room_for_checks(router, params_bytes);
 }
 
 void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys, hr_ns now)
 {
     hr_assert(job->hops == 0 && !job->is_in_window && job->deadline == 0);
+    if (router->queue.count == 0) {
+        router->congested_until = 0;
+    }
     job->state = HR_JOB_QUEUED;
     hr_fair_queue_push(&router->queue, hr_job_index(router, job), keys, now);
 }
@@ -289,6 +296,10 @@ static void free_overdue_places(struct hr_router *router, hr_ns now)
 
 void hr_router_tick_queue(struct hr_router *router, hr_ns now)
 {
+    if (router->queue.count > 0 && router->queue.turn_count > HR_FAIR_FLOWS / 2 &&
+        now - hr_fair_queue_oldest_at(&router->queue) >= queued_ns_max(router)) {
+        router->congested_until = now + CONGESTED_NS;
+    }
     while (router->queue.count > 0 && now >= oldest_expires_at(router)) {
         struct hr_job *job = &router->jobs[hr_fair_queue_pop_oldest(&router->queue)];
         hr_assert(job->state == HR_JOB_QUEUED);

@@ -118,6 +118,7 @@ struct hr_router {
     struct hr_call_window window;
     struct hr_fair_queue queue; /* of `jobs` */
     hr_ns window_wake_at;       /* no place in the window is overdue before this */
+    hr_ns congested_until;      /* the queue stays short until then */
     struct hr_heavy_share heavy_share;
     struct hr_silent_node silent_node;
     hr_ns read_wait_ns;

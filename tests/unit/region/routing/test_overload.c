@@ -114,6 +114,44 @@ static void a_flood_is_refused_in_time_and_spends_only_what_it_got(void **state)
     sim_close(sim);
 }
 
+/* 20,000 checks a second, each for a key of its own. */
+static void flood_with_many_keys(struct sim *sim, uint32_t duration_ms)
+{
+    for (uint32_t ms = 0; ms < duration_ms; ms++) {
+        for (uint32_t i = 0; i < 20; i++) {
+            (void)check_as(sim, sim_request_count(sim));
+        }
+        sim_run(sim, MS(1));
+    }
+}
+
+static void a_lasting_flood_of_many_keys_is_refused_on_arrival_and_the_next_burst_is_not(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(slow);
+    flood_with_many_keys(sim, 300);
+    const uint32_t first = sim_request_count(sim);
+    flood_with_many_keys(sim, 72);
+    sim_run(sim, MS(110));
+    uint32_t admitted = 0;
+    for (uint32_t i = first; i < sim_request_count(sim); i++) {
+        const struct sim_request *request = sim_request(sim, i);
+        assert_in_range(took(request), 0, request->is_overload ? 0 : MS(60));
+        admitted += is_admitted_exactly(request);
+    }
+    assert_in_range(admitted, 540, 610);
+
+    const uint32_t burst = sim_request_count(sim);
+    for (uint32_t i = 0; i < 600; i++) {
+        (void)check_as(sim, i);
+    }
+    sim_run(sim, MS(110));
+    for (uint32_t i = burst; i < sim_request_count(sim); i++) {
+        assert_true(is_admitted_exactly(sim_request(sim, i)));
+    }
+    sim_close(sim);
+}
+
 static void other_keys_and_refunds_pass_a_flood(void **state)
 {
     (void)state;
@@ -608,6 +646,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_burst_waits_for_the_window_and_is_decided),
         cmocka_unit_test(a_flood_is_refused_in_time_and_spends_only_what_it_got),
+        cmocka_unit_test(a_lasting_flood_of_many_keys_is_refused_on_arrival_and_the_next_burst_is_not),
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood),
         cmocka_unit_test(the_window_grows_again_once_answers_are_quick),
         cmocka_unit_test(a_dead_owner_does_not_hold_up_the_others),
