@@ -52,10 +52,22 @@ static struct hr_loose_peer peer_of(const struct hr_loose_peers *peers, const st
     return (struct hr_loose_peer){.id = 0};
 }
 
-static void drop_routes(struct hr_loose_region *region, uint32_t member)
+/* Call before a route goes down. The wait counts from the last contact with its owner. */
+static void await_owner(const struct hr_loose_peers *peers, struct hr_loose_region *region, uint32_t partition)
 {
+    const struct hr_loose_route route = region->routes[partition];
+    if (route.is_up) {
+        const hr_ns contact_at = peers->all[route.member].up_until - HR_LOOSE_SILENCE_NS;
+        region->awaited_until[partition] = contact_at + HR_LOOSE_OWNERLESS_NS;
+    }
+}
+
+static void drop_routes(struct hr_loose_peers *peers, uint32_t member)
+{
+    struct hr_loose_region *region = &peers->regions[peers->all[member].region];
     for (uint32_t partition = 0; partition < HR_PARTITIONS; partition++) {
         if (region->routes[partition].member == member) {
+            await_owner(peers, region, partition);
             region->routes[partition] = (struct hr_loose_route){.is_up = false};
         }
     }
@@ -71,7 +83,7 @@ void hr_loose_peers_sync(struct hr_loose_peers *peers)
     for (uint32_t member = 0; member < peers->members->count; member++) {
         struct hr_loose_peer current = peer_of(peers, &peers->members->all[member]), *known = &peers->all[member];
         if (known->id != current.id || known->generation != current.generation) {
-            drop_routes(&peers->regions[known->region], member);
+            drop_routes(peers, member);
             *known = current;
         }
     }
@@ -98,6 +110,7 @@ static void update_routes(struct hr_loose_peers *peers, uint32_t number)
     struct hr_loose_region *region = &peers->regions[number];
     uint16_t members[HR_MEMBERS_MAX];
     uint32_t count = 0;
+    hr_ns routes_until = INT64_MAX;
     if (!region->is_stale) {
         return;
     }
@@ -111,7 +124,10 @@ static void update_routes(struct hr_loose_peers *peers, uint32_t number)
     region->has_owners = region->owners_have_stopped = true;
     for (uint32_t partition = 0; partition < HR_PARTITIONS; partition++) {
         struct hr_loose_route found = find_owner(peers, members, count, partition), *route = &region->routes[partition];
-        if (found.is_up && (found.member != route->member || found.claim != route->claim)) {
+        if (!found.is_up) {
+            await_owner(peers, region, partition);
+            routes_until = hr_min(routes_until, region->awaited_until[partition]);
+        } else if (found.member != route->member || found.claim != route->claim) {
             peers->resync[partition] |= (uint8_t)(1U << number);
             *route = found;
         }
@@ -119,6 +135,7 @@ static void update_routes(struct hr_loose_peers *peers, uint32_t number)
         region->has_owners &= found.is_up;
         region->owners_have_stopped &= route->claim != 0 && peers->all[route->member].has_stopped;
     }
+    region->routes_until = region->has_owners ? 0 : routes_until;
 }
 
 static void update_contact(struct hr_loose_peers *peers, struct hr_loose_peer *peer, hr_ns now)
@@ -128,6 +145,9 @@ static void update_contact(struct hr_loose_peers *peers, struct hr_loose_peer *p
     bool is_up = peer->contact_at != 0 && now < until && !peer->has_stopped;
     region->is_stale |= is_up != peer->is_up;
     peer->is_up = is_up;
+    if (is_up) {
+        peer->up_until = until;
+    }
     if (is_up && (until > region->contact_until || region->contact_until > now + HR_LOOSE_SILENCE_NS)) {
         region->contact_until = until; /* the first contact also ends the longer wait after a start */
     }
@@ -226,11 +246,13 @@ static void update_region(struct hr_loose_peers *peers, uint32_t number, hr_ns n
     } else if (region->has_owners) {
         region->owners_until = hr_max(region->owners_until, now + HR_LOOSE_OWNERLESS_NS - HR_LOOSE_SILENCE_NS);
     }
-    if (number == peers->config.self || (now < region->contact_until && now < region->owners_until)) {
+    const hr_ns owners_until = hr_max(region->owners_until, region->routes_until);
+    const hr_ns silent_at = hr_min(region->contact_until, owners_until);
+    if (number == peers->config.self || now < silent_at) {
         peers->in_contact |= bit;
     } else {
         region->healing_until = now + HR_LOOSE_HEALING_NS;
-        region->silence_ns = now - hr_min(region->contact_until, region->owners_until) + HR_LOOSE_SILENCE_NS;
+        region->silence_ns = now - silent_at + HR_LOOSE_SILENCE_NS;
     }
 }
 

@@ -18,8 +18,9 @@
 #include "region/partition.h"
 
 /* A region is silent after HR_LOOSE_SILENCE_NS without contact to any of its nodes, or after HR_LOOSE_OWNERLESS_NS
- * without an owner for some partition, which leaves time for a failover. A starting node also waits
- * HR_LOOSE_OWNERLESS_NS for the other regions. */
+ * without contact to an owner of some partition, which leaves time for a failover. Each partition is timed separately,
+ * since a rolling restart always has some in transit. A starting node also waits HR_LOOSE_OWNERLESS_NS for the other
+ * regions. */
 #define HR_LOOSE_SILENCE_NS (2 * HR_NS_PER_S)
 #define HR_LOOSE_OWNERLESS_NS (5 * HR_NS_PER_S)
 
@@ -42,6 +43,7 @@ struct hr_loose_peer {
     hr_ns late_ns; /* as in hr_loose_head */
     hr_ns heard_at, sent_at;
     hr_ns contact_at; /* when this node sent the latest message that the peer has echoed */
+    hr_ns up_until;   /* when its latest contact expires */
     hr_ns round_trip_ns;
     hr_ns queued_ns;                /* what queues added to the round trip of the first echo of contact_at */
     hr_ns shortest_ns, shortest_at; /* of the recent round trips; shortest_at 0: there was none */
@@ -61,12 +63,14 @@ struct hr_loose_route {
 
 struct hr_loose_region {
     hr_ns contact_until, owners_until; /* the region is silent after the earlier of the two */
+    hr_ns routes_until;                /* extends owners_until: the least awaited_until of routes that are down, or 0 */
     hr_ns heard_at;                    /* its last message while all routes were up; initially the start time */
     hr_ns healing_until, silence_ns;   /* of its last silence */
     bool is_stale;                     /* its routes must be computed again */
     bool has_owners;                   /* all routes are up */
     bool owners_have_stopped;
     struct hr_loose_route routes[HR_PARTITIONS];
+    hr_ns awaited_until[HR_PARTITIONS]; /* when a route that is down must be up again; 0: it never was up */
 };
 
 struct hr_loose_peers {

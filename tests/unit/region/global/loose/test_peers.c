@@ -183,6 +183,65 @@ static void a_failover_is_no_partition_but_a_missing_owner_becomes_one(void **st
     assert_int_equal(peers.resync[9], 1 << EU);
 }
 
+static void set_claim(uint32_t member, uint32_t partition, uint8_t claim)
+{
+    nodes[member].map[partition] = claim;
+    nodes[member].head.map_version++;
+}
+
+static void a_partition_that_is_given_up_may_lack_an_owner_for_five_seconds(void **state)
+{
+    enum { HANDS_OVER, STOPS, RESTARTS, WAYS };
+    (void)state;
+    for (int way = 0; way < WAYS; way++) {
+        start();
+        run_ms(6000); /* the wait after a start is over */
+        if (way == HANDS_OVER) {
+            set_claim(EU_1, 9, 0);
+        } else if (way == STOPS) {
+            nodes[EU_1].head.is_last = true;
+        } else {
+            all[EU_1].incarnation = hr_first_incarnation(2, HR_PROTOCOL_LEVEL_MIN);
+            members.view++;
+            hr_loose_peers_sync(&peers);
+            memset(&nodes[EU_1], 0, sizeof(nodes[EU_1]));
+        }
+        run_ms(4900);
+        assert_int_equal(peers.side.silent, 0);
+        run_ms(200);
+        assert_int_equal(peers.in_contact, 1 << AP | 1 << US);
+    }
+}
+
+static void hand_overs_that_overlap_are_no_partition(void **state)
+{
+    (void)state;
+    start();
+    for (uint32_t partition = 0; partition < 20; partition++) {
+        set_claim(EU_1, partition, 0);
+        run_ms(1000);
+        assert_false(peers.regions[EU].has_owners);
+        assert_int_equal(peers.side.silent, 0);
+        set_claim(EU_2, partition, 1);
+    }
+}
+
+static void hand_overs_do_not_prolong_the_wait_for_a_dead_owner(void **state)
+{
+    (void)state;
+    start();
+    set_claim(EU_1, 99, 0);
+    set_claim(EU_2, 99, 1);
+    run_ms(6000);
+    nodes[EU_2].is_mute = true;
+    for (uint32_t partition = 0; partition < 10; partition++) {
+        set_claim(EU_1, partition, 0);
+        run_ms(500);
+        set_claim(EU_1, partition, 2);
+    }
+    assert_int_equal(peers.in_contact, 1 << AP | 1 << US);
+}
+
 static void a_restarted_owner_gets_a_resync(void **state)
 {
     (void)state;
@@ -252,6 +311,9 @@ int main(void)
         cmocka_unit_test(a_side_is_the_regions_that_report_the_same_contacts),
         cmocka_unit_test(a_weight_that_some_nodes_have_switched_to_is_no_partition),
         cmocka_unit_test(a_failover_is_no_partition_but_a_missing_owner_becomes_one),
+        cmocka_unit_test(a_partition_that_is_given_up_may_lack_an_owner_for_five_seconds),
+        cmocka_unit_test(hand_overs_that_overlap_are_no_partition),
+        cmocka_unit_test(hand_overs_do_not_prolong_the_wait_for_a_dead_owner),
         cmocka_unit_test(a_restarted_owner_gets_a_resync),
         cmocka_unit_test(rejected_and_skipped_reports_are_due_again_and_late_ones_are_not),
         cmocka_unit_test(windows_are_aligned_if_every_owner_is_within_a_quarter_of_one),
