@@ -130,8 +130,8 @@ class LayoutsTest {
 
     @Test
     void http2HasAHost() {
-        assertEquals(403, statusOverHttp2("Admin.example:8080"));
-        assertEquals(200, statusOverHttp2("shop.example"));
+        assertEquals(403, status(HttpProtocol.H2C, "/plain", "Host", "Admin.example:8080"));
+        assertEquals(200, status(HttpProtocol.H2C, "/plain", "Host", "shop.example"));
     }
 
     @ParameterizedTest
@@ -161,8 +161,7 @@ class LayoutsTest {
     @ParameterizedTest
     @ValueSource(strings = {"/plain", "/free", "/servlet", "/private/plain"})
     void aDenyRuleHoldsBehindAddressLimits(String path) {
-        assertEquals(403, HttpClient.create().headers(headers -> headers.set("X-Api-Key", "closed")).get()
-                .uri("http://127.0.0.1:" + port + path).response().block(Duration.ofSeconds(60)).status().code());
+        assertEquals(403, status(HttpProtocol.HTTP11, path, "X-Api-Key", "closed"));
         assertEquals(runsBefore, Shop.RUNS.get());
     }
 
@@ -179,9 +178,12 @@ class LayoutsTest {
         return WARNINGS.stream().anyMatch(line -> line.contains("server.forward-headers-strategy"));
     }
 
-    private int statusOverHttp2(String host) {
-        return HttpClient.create().protocol(HttpProtocol.H2C).headers(headers -> headers.set("Host", host)).get()
-                .uri("http://127.0.0.1:" + port + "/plain").response().block(Duration.ofSeconds(60)).status().code();
+    /** Reads the body too. Otherwise the client resets the stream, and Tomcat may close the pooled connection. */
+    private int status(HttpProtocol protocol, String path, String header, String value) {
+        return HttpClient.create().protocol(protocol).headers(headers -> headers.set(header, value)).get()
+                .uri("http://127.0.0.1:" + port + path)
+                .responseSingle((response, body) -> body.asString().thenReturn(response.status().code()))
+                .block(Duration.ofSeconds(60));
     }
 
     private static ConfigurableApplicationContext start(String... properties) {
