@@ -1,11 +1,13 @@
 #!/bin/sh
-# defects.sh HEADROOM-CHAOS STRICT-SIM UNIT-TESTS-DIR: runs every planted defect of a build with HEADROOM_DEFECTS.
+# defects.sh HEADROOM-CHAOS STRICT-SIM UNIT-TESTS-DIR [unit|strict|sim]...: runs the planted defects of a build with
+# HEADROOM_DEFECTS: all, or those of the named tables.
 # A checker must catch each, under the seed that is named here or, if a change of the protocols has shifted the timing,
 # under one of the first seeds. A crash does not count. Without a defect, the same runs must pass.
 set -eu
 chaos=$1
 strict=$2
 units=$3
+shift 3
 seeds_max=40
 schedules_max=400
 cd "$(dirname -- "$0")/../.."
@@ -167,7 +169,7 @@ rows-older        quota
 TABLE
 }
 
-# defect, and the program and unit test that must fail with it
+# defect, and the program and unit test that must fail with it; for a slow test also the case
 unit_table() {
     cat <<TABLE
 override-by-clock unit/gossip/unit_gossip unit/gossip/sync/override_exchange
@@ -271,45 +273,52 @@ catch_anywhere() { # DEFECT SEED ...
     return 1
 }
 
+check_unit() { # DEFECT PROGRAM NAME [CASE]; the program ends at its next output after the first failure
+    found=$(HEADROOM_DEFECT=$1 HEADROOM_DEFECT_CASE=${4:-*} "$units/$2" "$3" 2>&1 | grep -m 1 '^\[  FAILED  \] [a-z]') ||
+        { printf '%-17s MISSED by %s\n' "$1" "$3"; return 1; }
+    printf '%-17s caught by %s\n' "$1" "${found##* }"
+}
+
+check_strict() { # DEFECT KIND
+    status=0
+    found=$("$strict" search "$2" "$schedules_max" "$1") || status=$?
+    [ "$status" -eq 1 ] || { printf '%-17s MISSED (exit status %s)\n' "$1" "$status"; return 1; }
+    printf '%-17s caught by %s\n' "$1" "$found"
+}
+
+check_without_defect() { # SEED ...
+    sim "$@" >/dev/null || { printf 'without a defect: an invariant was violated (%s)\n' "$*"; return 1; }
+}
+
+# for_each_row FUNCTION: calls it with the words of each line of standard input, on all processors.
+for_each_row() { xargs -L 1 -P "$(nproc)" sh chaos/scripts/defects.sh "$chaos" "$strict" "$units" --row "$1"; }
+
+if [ "${1:-}" = --row ]; then
+    shift
+    "$@"
+    exit
+fi
+
 for defect in $("$chaos" list | sed '1,/^defects/d' | awk '{print $1}'); do
     { table; strict_table; unit_table; } | grep -q "^$defect " || { echo "$defect is in no table of $0"; exit 1; }
 done
 
-unit_table | {
-    missed=0
-    while read -r defect program name; do
-        found=$(HEADROOM_DEFECT=$defect "$units/$program" "$name" 2>&1 |
-            awk '/^\[  FAILED  \] [a-z]/ {print $4; exit}')
-        [ -n "$found" ] || { found="nothing: MISSED by $name"; missed=$((missed + 1)); }
-        printf '%-17s caught by %s\n' "$defect" "$found"
-    done
-    [ "$missed" -eq 0 ]
-}
-
-strict_table | {
-    missed=0
-    while read -r defect kind; do
-        status=0
-        found=$("$strict" search "$kind" "$schedules_max" "$defect") || status=$?
-        [ "$status" -eq 1 ] || { found="nothing: MISSED (exit status $status)"; missed=$((missed + 1)); }
-        printf '%-17s caught by %s\n' "$defect" "$found"
-    done
-    [ "$missed" -eq 0 ]
-}
-"$strict" search rate "$schedules_max"
-"$strict" search quota "$schedules_max"
-
-table | {
-    missed=0
-    while read -r defect numbers; do
-        # shellcheck disable=SC2086 # the numbers are words of their own
-        catch_anywhere "$defect" $numbers || missed=$((missed + 1))
-    done
-    [ "$missed" -eq 0 ]
-}
-
-table | cut -d ' ' -f 2- | sed 's/^ *//' | sort -u | while read -r numbers; do
-    # shellcheck disable=SC2086
-    sim $numbers >/dev/null || { printf 'without a defect: an invariant was violated (%s)\n' "$numbers"; exit 1; }
+[ $# -gt 0 ] || set -- unit strict sim
+failed=0
+for part; do
+    case $part in
+    unit) unit_table | for_each_row check_unit || failed=1 ;;
+    strict)
+        strict_table | for_each_row check_strict || failed=1
+        "$strict" search rate "$schedules_max" || failed=1
+        "$strict" search quota "$schedules_max" || failed=1
+        ;;
+    sim)
+        table | for_each_row catch_anywhere || failed=1
+        table | cut -d ' ' -f 2- | sed 's/^ *//' | sort -u | for_each_row check_without_defect || failed=1
+        ;;
+    *) echo "no table '$part'; there are: unit strict sim" >&2; exit 2 ;;
+    esac
 done
-echo "without a defect the same seeds pass"
+[ "$failed" -eq 0 ]
+echo "all are caught, and without a defect the same seeds pass"
