@@ -2,12 +2,16 @@
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/limiter_state.h"
+#include "limiter/memory/previous.h"
 
 bool hr_limiter_set_common_wall(struct hr_limiter *limiter, struct hr_common_wall wall)
 {
     bool must_charge = limiter->has_uncharged && !wall.is_awaited;
     limiter->has_uncharged &= wall.is_awaited;
     limiter->common_wall = wall;
+    if (!wall.is_awaited) {
+        hr_previous_undo_early_rescues(limiter);
+    }
     return must_charge;
 }
 

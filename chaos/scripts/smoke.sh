@@ -744,6 +744,10 @@ printf '%s\n' "3588 3448 stop us" "5471 3637 step-wall us 495826130" >"$folder/s
 "$chaos" sim --seed 252898301883558 --regions 2 --nodes 2 --lasts 20s --rps 200 --keys 1000 --flush 1000ms --workers 1 \
     --route 0 --clocks wrong --start 2028-09-30T23:59:10Z --loose --workload customers --schedule "$folder/schedule"
 
+# A node starts with its clock in the next day. It took a stored deletion for the end of a quota's period.
+"$chaos" sim --workload mixed --seed 260318432585695 --regions 3 --nodes 3 --workers 3 --rps 30 --lasts 90s \
+    --limits chaos/defects/loose-small.yaml --layout spread --no-shrink
+
 # A dead link, and one region's clocks a day ahead.
 for name in link step; do
     sim --seed 1 --regions 3 --nodes 2 --lasts 50s --keys 100 --limits chaos/defects/across.yaml \

@@ -171,10 +171,81 @@ void hr_previous_end_closing(struct hr_limiter *limiter)
     limiter->closing.has_any = false;
 }
 
+/* The Unix second at which a closed cell's period ended. 0: it is not a closed cell of a quota in force. */
+static int64_t closed_at_s(const struct hr_limiter *limiter, const struct hr_cell *cell)
+{
+    const struct hr_version *version = hr_cell_version(limiter, cell);
+    if (!hr_id_is_previous(cell->id) || !version->keeps_previous || version->is_dormant || version->is_retired) {
+        return 0;
+    }
+    return hr_period_numbered(version->rule.zone, version->rule.unit, cell->state.quota.period).begin_s;
+}
+
 bool hr_previous_rescue(struct hr_limiter *limiter, struct hr_cell *cell)
 {
-    return hr_cell_version(limiter, cell)->keeps_previous && !hr_defect(PREVIOUS_LOST) &&
-           close_if_due(limiter, cell, false);
+    if (!hr_cell_version(limiter, cell)->keeps_previous || hr_defect(PREVIOUS_LOST)) {
+        return false;
+    }
+    const bool must_stay = close_if_due(limiter, cell, false);
+    const struct hr_cell *kept =
+        limiter->common_wall.is_awaited ? hr_table_find(&limiter->table, hr_previous_id(cell->id)) : NULL;
+    if (kept != NULL) {
+        limiter->period_ends.rescued_s = hr_max(limiter->period_ends.rescued_s, closed_at_s(limiter, kept));
+    }
+    return must_stay;
+}
+
+void hr_previous_note_received(struct hr_limiter *limiter, const struct hr_cell *cell)
+{
+    if (limiter->common_wall.is_awaited) {
+        limiter->period_ends.received_s = hr_max(limiter->period_ends.received_s, closed_at_s(limiter, cell));
+    }
+}
+
+static void lower_floor(struct hr_version *version, int64_t at_s)
+{
+    if (version->in_use && !version->is_retired && !version->is_dormant && version->clock.has_floor) {
+        const int64_t period = hr_period_at(version->rule.zone, version->rule.unit, at_s).number;
+        version->clock.floor = hr_min(version->clock.floor, period);
+    }
+}
+
+static void undo_closings_after(struct hr_limiter *limiter, int64_t at_s)
+{
+    struct hr_versions *versions = &limiter->versions;
+    for (uint32_t i = 1; i < versions->end; i++) {
+        lower_floor(&versions->versions[i], at_s);
+    }
+    for (uint32_t i = versions->inline_first; i < versions->inline_end; i++) {
+        lower_floor(&versions->versions[i], at_s);
+    }
+
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, limiter->now));
+    for (uint64_t i = 0; i < hr_table_cell_count(&limiter->table); i++) {
+        struct hr_cell *cell = hr_table_settle(&limiter->table, &limiter->table.cells[i]);
+        if (cell->version == 0 || !hr_id_is_previous(cell->id)) {
+            continue;
+        }
+        const struct hr_version *version = hr_cell_update(limiter, cell, &context);
+        if (version != NULL && closed_at_s(limiter, cell) > at_s) {
+            cell->state = (union hr_state){.quota = {0}};
+            cell->flags &= (uint16_t) ~(HR_CELL_ASSUMED | HR_CELL_RESET);
+            hr_cell_note_converted(limiter, cell, version);
+        }
+    }
+}
+
+void hr_previous_undo_early_rescues(struct hr_limiter *limiter)
+{
+    if (limiter->period_ends.rescued_s == 0) {
+        return;
+    }
+    const int64_t now_s = hr_limiter_wall(limiter, limiter->now).ns / HR_NS_PER_S;
+    const int64_t reached_s = hr_max(now_s, limiter->period_ends.received_s);
+    if (limiter->period_ends.rescued_s > reached_s) {
+        undo_closings_after(limiter, reached_s);
+    }
+    limiter->period_ends.rescued_s = 0;
 }
 
 struct hr_id128 hr_previous_id_at(struct hr_limiter *limiter, struct hr_version *version, struct hr_id128 id,

@@ -36,6 +36,13 @@ void hr_previous_end_closing(struct hr_limiter *limiter);
  * period, and must stay. */
 bool hr_previous_rescue(struct hr_limiter *limiter, struct hr_cell *cell);
 
+/* Call after a record has been taken into a cell. A closed one proves that the region has reached its period's end. */
+void hr_previous_note_received(struct hr_limiter *limiter, const struct hr_cell *cell);
+
+/* Call when the region's time is no longer awaited. A clock that was ahead may have taken a plain deletion for the
+ * closing of the current period. If so, this visits every cell, deletes those counts, and lets the period go on. */
+void hr_previous_undo_early_rescues(struct hr_limiter *limiter);
+
 /* The id of the counter for what was spent at Unix second at_s: that of the previous period if at_s lies in it, else
  * `id`. The counter has been closed if it was due. */
 struct hr_id128 hr_previous_id_at(struct hr_limiter *limiter, struct hr_version *version, struct hr_id128 id,

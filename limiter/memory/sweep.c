@@ -59,12 +59,14 @@ static bool has_copied_units(const struct hr_limiter *limiter, const struct hr_c
            hr_reserve_has(&limiter->reserves, cell->reserve, 1);
 }
 
-/* True for a quota that has spent something, and whose period is over only by a clock that may be wrong. */
+/* True for a quota that must not be dropped or closed by a clock that may be wrong. With keep_previous, even an empty
+ * counter would end the period for all others: closing moves it to the next one, and dropping it there sets the floor.
+ */
 static bool may_be_current(const struct hr_limiter *limiter, const struct hr_cell *cell,
-                           const struct hr_version *version)
+                           const struct hr_version *version, const struct hr_context *context)
 {
     return limiter->common_wall.is_awaited && hr_algorithm_has_calendar(version->rule.algorithm) &&
-           cell->state.quota.used > 0;
+           (cell->state.quota.used > 0 || hr_id_is_previous(cell->id) || hr_previous_is_due(cell, version, context));
 }
 
 /* A tombstone from after the period's end closes the last record (previous.h), so that must not be outdated. */
@@ -84,10 +86,11 @@ static void refresh_cell(struct hr_limiter *limiter, struct hr_cell *cell)
 }
 
 /* A closed cell proves that its period was kept, where the history (history.h) is younger: after an upgrade or a
- * restore. */
+ * restore. One without a period has been undone. */
 static void note_kept(struct hr_version *base, const struct hr_cell *cell)
 {
-    if (base->kept_since_s == 0 && base->keeps_previous && hr_id_is_previous(cell->id)) {
+    if (base->kept_since_s == 0 && base->keeps_previous && hr_id_is_previous(cell->id) &&
+        cell->state.quota.period != 0) {
         base->kept_since_s =
             (uint64_t)hr_period_numbered(base->rule.zone, base->rule.unit, cell->state.quota.period).begin_s;
     }
@@ -106,10 +109,11 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
         return forget_retired(limiter, cell, context);
     }
     if (version->keeps_previous && hr_previous_is_due(cell, version, context) &&
-        !may_be_current(limiter, cell, version) && hr_cell_can_drop(limiter, cell)) {
+        !may_be_current(limiter, cell, version, context) && hr_cell_can_drop(limiter, cell)) {
         hr_previous_close(limiter, cell->id);
     }
-    if (hr_state_is_untouched(&cell->state, &version->rule, context) && !may_be_current(limiter, cell, version) &&
+    if (hr_state_is_untouched(&cell->state, &version->rule, context) &&
+        !may_be_current(limiter, cell, version, context) &&
         !(version->is_dormant && hr_previous_is_due(cell, version, context)) &&
         !hr_cell_keeps_refund(limiter, cell, version) && !hr_usage_is_needed(cell, version, context) &&
         !is_worth_keeping(limiter, cell, version) && !has_copied_units(limiter, cell) &&

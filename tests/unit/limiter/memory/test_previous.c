@@ -108,12 +108,15 @@ static void flush(void)
     flush_of(&node);
 }
 
-/* Starts `other` anew from the first records: as its store, or as the owner's standby that then takes over. */
-static void replay(uint32_t count, bool is_standby)
+static void reopen_other(void)
 {
     fixture_close(&other);
     open_node(&other, 16);
     other.now = node.now;
+}
+
+static void deliver(uint32_t count, bool is_standby)
+{
     for (uint32_t i = 0; i < count; i++) {
         const struct hr_counter_snapshot *snapshot = &records.at[i].snapshot;
         if (records.at[i].is_forgotten && is_standby) {
@@ -127,9 +130,28 @@ static void replay(uint32_t count, bool is_standby)
                 HR_OK);
         }
     }
+}
+
+/* Starts `other` anew from the first records: as its store, or as the owner's standby that then takes over. */
+static void replay(uint32_t count, bool is_standby)
+{
+    reopen_other();
+    deliver(count, is_standby);
     if (is_standby) {
         hr_limiter_range_take_over(other.limiter, everything, other.now.steady);
     }
+}
+
+/* Starts `other` from its store with a clock that is ahead. It then learns the time of `node`. */
+static void start_ahead(uint32_t count, int64_t ahead_ns)
+{
+    reopen_other();
+    other.now.wall.ns += ahead_ns;
+    hr_limiter_set_common_wall(other.limiter, (struct hr_common_wall){.is_awaited = true});
+    deliver(count, false);
+    fixture_sweep(&other);
+    const struct hr_common_wall common = {.is_known = true, .ahead_ns = node.now.wall.ns - node.now.steady};
+    hr_limiter_set_common_wall(other.limiter, common);
 }
 
 static struct hr_counter_snapshot export_first(enum hr_range_purpose purpose)
@@ -220,6 +242,59 @@ static void a_count_that_was_handed_over_is_not_the_last_period_after_a_restart(
     pass(DAYS(1));
     replay(records.count, false);
     assert_usage(&other, ANN, 0, 0);
+}
+
+static void a_deletion_that_is_loaded_by_a_clock_ahead_ends_no_period(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    flush();
+    assert_true(hr_limiter_range_drop(node.limiter, everything, node.now));
+    assert_true(fixture_take(&node, "user=bob", 1000));
+    flush();
+    start_ahead(records.count, DAYS(1));
+    assert_false(fixture_take(&other, "user=bob", 1));
+    assert_usage(&other, ANN, 0, 0);
+    assert_true(fixture_take(&other, ANN, 3));
+    pass(TO_MIDNIGHT);
+    assert_usage(&other, ANN, 0, 3);
+    assert_usage(&other, "user=bob", 0, 1000);
+}
+
+static void an_empty_count_that_is_swept_by_a_clock_ahead_ends_no_period(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    pass(DAYS(1));
+    assert_true(fixture_take(&node, "user=bob", 1000));
+    assert_true(fixture_take(&node, ANN, 5));
+    assert_int_equal(adjust(HR_ADJUST_REFUND, 5, 0), HR_OK);
+    hr_limiter_set_common_wall(node.limiter, (struct hr_common_wall){.is_awaited = true});
+    node.now.wall.ns += DAYS(1);
+    fixture_sweep(&node);
+    node.now.wall.ns -= DAYS(1);
+    hr_limiter_set_common_wall(node.limiter, (struct hr_common_wall){0});
+    assert_false(fixture_take(&node, "user=bob", 1));
+    assert_usage(&node, ANN, 0, 700);
+}
+
+static void a_true_closing_holds_when_the_time_is_learned(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    flush();
+    pass(TO_MIDNIGHT);
+    fixture_sweep(&node);
+    flush();
+    for (uint32_t count = 1; count <= records.count; count++) {
+        start_ahead(count, SECONDS(5));
+        assert_usage(&other, ANN, 0, 700);
+    }
+    node.now.wall.ns -= SECONDS(2); /* the region's time has gone back over midnight */
+    start_ahead(records.count, SECONDS(5));
+    assert_true(fixture_take(&other, ANN, 3));
+    pass(SECONDS(2));
+    assert_usage(&other, ANN, 3, 700);
 }
 
 /* The copy is outdated: its owner has reset the counter. The node drops it before or after midnight, or gets a full
@@ -676,6 +751,9 @@ int main(void)
         TEST(full_memory_loses_no_period),
         TEST(a_crash_at_any_record_keeps_the_last_period),
         TEST(a_count_that_was_handed_over_is_not_the_last_period_after_a_restart),
+        TEST(a_deletion_that_is_loaded_by_a_clock_ahead_ends_no_period),
+        TEST(an_empty_count_that_is_swept_by_a_clock_ahead_ends_no_period),
+        TEST(a_true_closing_holds_when_the_time_is_learned),
         TEST(an_outdated_copy_is_not_the_last_period_after_a_restart),
         TEST(an_emptied_copy_does_not_hide_the_owners_count),
         TEST(a_repeated_drop_frees_an_emptied_copy),
