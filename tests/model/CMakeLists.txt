@@ -18,6 +18,10 @@ add_test(NAME model/idle_release
 add_test(NAME model/shadow_debt
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
           --seed 2 --episode 19)
+# A dormant quota returns with another calendar, after its period has ended.
+add_test(NAME model/dormant_quota
+  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
+          --seed 3448099732 --episode 204)
 
 # The policy language, through `headroom replay`. Without options it takes a new seed and a thousand episodes.
 add_test(NAME model/policy

@@ -7,8 +7,11 @@ Where the contract leaves room, the choice is:
   - Looking changes nothing: a peek, a denial, a cost of 0 and a sweep leave every counter as it was.
   - A reload takes effect at its own instant: what is spent then, under the old numbers, is what the new ones start
     from, rounded up where the new ones count in other parts.
-  - A limit that a reload leaves out is forgotten, and its leases with it. Its counters may take memory until they
-    expire.
+  - A limit that a reload leaves out is forgotten, and its leases with it. Only quotas and rates over an hour or more
+    stay dormant (docs/internals/bounds.md). They are the exception to both rules above: when the limit is back, each
+    gets its new numbers from the first request or sweep that reaches it.
+
+Not modelled: a dormant sliding log of 32 entries or more joins neighbouring ones, as a stored one does.
 """
 import bisect
 import copy
@@ -23,6 +26,8 @@ TIME_NS_MAX = 9_000_000_000 * 10**9
 NS_PER_S = 10**9
 NS_PER_MS = 10**6
 NEVER = -1
+HOUR_NS = 3600 * NS_PER_S
+LAST_ZONE_BEHIND_NS = 13 * HOUR_NS
 
 
 def div_up(a, b):
@@ -153,9 +158,15 @@ Now = namedtuple("Now", "steady wall")
 Rule = namedtuple("Rule", "algorithm capacity rate period_ns ttl_ns calendar starts", defaults=(1, 1, 1, None, "clock"))
 
 
+def is_long_lived(rule):
+    return rule.calendar is not None or rule.period_ns >= HOUR_NS
+
+
 class Counter:
     """What all counters answer. Each kind says which cost fits, what is left, how many nanoseconds a cost within the
     capacity has to wait (it does not fit now), and after how many the counter is as if untouched; both rounded up."""
+
+    has_excess = False  # it was counted beyond its capacity in shadow, or has woken beyond it
 
     def retry_ms(self, cost, now):
         return NEVER if cost > self.rule.capacity else ms_up(self.wait_ns(cost, now))
@@ -168,7 +179,11 @@ class Counter:
 
     def owes(self, now):
         """Debt denies even a cost of 0. A counter that is only above a lowered capacity has none."""
-        return False
+        return self.has_excess and not self.fits(0, now)
+
+    def wake(self, rule, now):
+        """Called on a dormant counter before it gets the rule of its limit. False: it has expired."""
+        return self.reset_ns(now) > 0
 
 
 class Bucket(Counter):
@@ -264,10 +279,7 @@ class Quota(Used):
 
     def __init__(self, rule):
         self.rule, self.period, self.spent = rule, (0, 0), 0
-        self.has_excess = False  # it was counted beyond its capacity, in shadow
-
-    def owes(self, now):
-        return self.has_excess and self.used(now) > self.rule.capacity
+        self.may_be_swept = False  # a part of the table was swept after its period had ended
 
     def current(self, now):
         return max(self.period, self.rule.calendar.period(now.wall))
@@ -278,6 +290,7 @@ class Quota(Used):
     def take(self, cost, now):
         self.spent, self.period = self.used(now) + cost, self.current(now)
         self.has_excess = self.spent > self.rule.capacity
+        self.may_be_swept = False
 
     def wait_ns(self, cost, now):
         return self.current(now)[1] - now.wall
@@ -285,9 +298,27 @@ class Quota(Used):
     def reset_ns(self, now):
         return self.wait_ns(0, now) if self.used(now) else 0
 
+    def is_kept_dormant(self, now):
+        """A dormant count has no time zone. Unless it was in UTC, it stays until its period is over in every zone."""
+        calendar, begin = self.rule.calendar, self.period[0]
+        utc = Calendar.of(calendar.unit, "UTC")
+        if calendar is utc or not self.spent:
+            return self.used(now) > 0
+        if calendar.unit != "hour":
+            begin += offset_at(calendar.zone, begin // NS_PER_S) * NS_PER_S
+        return begin >= utc.period(now.wall - LAST_ZONE_BEHIND_NS)[0]
+
+    def wake(self, rule, now):
+        """In another calendar, a count that is still kept moves to the current period, even if its own has ended."""
+        if not self.is_kept_dormant(now):
+            return False
+        if rule.calendar is not self.rule.calendar:
+            self.period = rule.calendar.period(now.wall)
+        self.rule = rule
+        return True
+
     def reshape(self, rule, now):
         """A new calendar begins in the period that the wall clock shows, with what is spent now."""
-        self.has_excess = self.owes(now)
         if rule.calendar is not self.rule.calendar:
             self.spent = self.used(now)
             self.period = rule.calendar.period(now.wall) if self.spent else (0, 0)
@@ -446,6 +477,11 @@ class Limit:
         self.name, self.rule, self.key, self.when, self.shadow = name, rule, tuple(key), when or {}, shadow
         self.counters = {}
         self.lowered = set()  # the keys of buckets that keep an earlier rate until a request is admitted
+        self.waking = {}  # its dormant counters, by key
+
+    def identity(self):
+        """Limits that agree in this have the same counters."""
+        return self.name, self.key, self.algorithm()
 
     def algorithm(self):
         return "token_bucket" if self.rule.algorithm == "gcra" else self.rule.algorithm  # one algorithm, two names
@@ -457,22 +493,33 @@ class Limit:
     def counter_of(self, attributes, now):
         """The counter's key, and the counter: a fresh one where nothing was spent yet."""
         key = tuple(attributes[name] for name in self.key)
+        self.wake(key, now)
         if key in self.lowered:
             counter = copy.copy(self.counters[key])
             counter.reshape(self.rule, now)
             return key, counter
         return key, self.counters.get(key) or COUNTERS[self.rule.algorithm](self.rule)
 
+    def convert(self, key, now):
+        counter = self.counters[key]
+        if key not in self.lowered:
+            counter.has_excess = counter.owes(now)
+        if is_slowed(counter, self.rule, now) and counter.level(now) > self.rule.capacity * counter.rule.period_ns:
+            self.lowered.add(key)
+        if key not in self.lowered:
+            counter.reshape(self.rule, now)
+
     def inherit(self, old, now):
-        """Keep what a limit of the same name has spent, if the key and the algorithm are still the same."""
-        if old and old.key == self.key and old.algorithm() == self.algorithm():
-            self.counters, self.lowered = old.counters, old.lowered
-            for key, counter in self.counters.items():
-                if (is_slowed(counter, self.rule, now) and
-                        counter.level(now) > self.rule.capacity * counter.rule.period_ns):
-                    self.lowered.add(key)
-                if key not in self.lowered:
-                    counter.reshape(self.rule, now)
+        self.counters, self.lowered = old.counters, old.lowered
+        for key in self.counters:
+            self.convert(key, now)
+
+    def wake(self, key, now):
+        counter = self.waking.pop(key, None)
+        if counter and counter.wake(self.rule, now):
+            self.counters[key] = counter
+            self.convert(key, now)
+            counter.has_excess = True  # its old capacity is not kept, so all that is above the new one is debt
 
 
 # ---------------------------------------------------------------- decisions
@@ -484,7 +531,7 @@ Decision = namedtuple("Decision", "allowed action decided_by retry_ms delay_ms r
 class Limiter:
     def __init__(self):
         self.limits, self.leases, self.steady = [], [], 0
-        self.dormant = []  # counters that a reload has left behind, which the engine may keep for a rollback
+        self.dormant = {}  # counters that are kept for a rollback, by their limit's identity and their key
 
     def now(self, steady, wall):
         """Steady time never runs backwards; both clocks stay within what the engine can hold."""
@@ -493,16 +540,40 @@ class Limiter:
 
     def load(self, limits, steady, wall):
         now = self.now(steady, wall)
-        old = {limit.name: limit for limit in self.limits}
+        old = {limit.identity(): limit for limit in self.limits}
         for limit in limits:
-            limit.inherit(old.get(limit.name), now)
+            limit.waking = self.dormant.setdefault(limit.identity(), {})
+            if limit.identity() in old:
+                limit.inherit(old.pop(limit.identity()), now)
+        for identity, left in old.items():
+            if is_long_lived(left.rule):  # a lowered bucket has a rule of its own
+                self.dormant[identity] |= {key: each for key, each in left.counters.items() if is_long_lived(each.rule)}
         kept = {id(counter) for limit in limits for counter in limit.counters.values()}
-        self.dormant += [counter for limit in self.limits for counter in limit.counters.values()
-                         if id(counter) not in kept and not isinstance(counter, Concurrency)]
         for lease in self.leases:
             if id(lease.counter) not in kept:
                 lease.until = 0
         self.limits = limits
+
+    def sweep(self, is_whole, steady, wall):
+        """Wakes dormant counters, and forgets the counts of ended periods, which could else become dormant."""
+        now = self.now(steady, wall)
+        for limit in self.limits:
+            for key in list(limit.waking):
+                limit.wake(key, now)
+            for key, counter in list(limit.counters.items()):
+                if isinstance(counter, Quota) and not counter.used(now):
+                    counter.may_be_swept = True
+                    if is_whole:
+                        del limit.counters[key]
+
+    def has_waking(self):
+        return any(limit.waking for limit in self.limits)
+
+    def leaves_in_doubt(self, limits, steady, wall):
+        """True if loading these limits makes a count dormant, unless a partial sweep has happened to reach it."""
+        now, staying = self.now(steady, wall), {limit.identity() for limit in limits}
+        return any(isinstance(counter, Quota) and counter.may_be_swept and counter.is_kept_dormant(now)
+                   for limit in self.limits if limit.identity() not in staying for counter in limit.counters.values())
 
     def check(self, attributes, cost, peek, serial, steady, wall):
         now = self.now(steady, wall)

@@ -75,7 +75,10 @@ class Episode:
         path = os.path.join(self.folder, f"limits-{self.number}-{self.loads}.yaml")
         with open(path, "w", encoding="utf-8") as file:
             file.write(limits.yaml_text(chosen))
-        self.model.load([limits.model_of(limit) for limit in chosen], self.steady, self.wall())
+        modelled = [limits.model_of(limit) for limit in chosen]
+        if self.model.leaves_in_doubt(modelled, self.steady, self.wall()):
+            self.sweep_whole()
+        self.model.load(modelled, self.steady, self.wall())
         self.say(f"L {self.steady} {self.wall()} {path}", "L ok")
         self.count["loads"] += 1
 
@@ -154,7 +157,18 @@ class Episode:
         if self.wall_steps:
             return
         cells = self.rnd.choice((1, 64, 4096, CELLS_ALL))
-        self.model.now(self.steady, self.wall())
+        if cells != CELLS_ALL and self.model.has_waking():
+            self.sweep_whole()
+        else:
+            self.sweep_cells(cells)
+
+    def sweep_whole(self):
+        """For where it matters which cells a partial sweep reaches. That follows from hashes, which the model lacks."""
+        self.sweep_cells(CELLS_ALL)
+        self.count["sweeps made whole"] += 1
+
+    def sweep_cells(self, cells):
+        self.model.sweep(cells == CELLS_ALL, self.steady, self.wall())
         self.say(f"S {self.steady} {self.wall()} {cells}", "S")
         self.count["sweeps"] += 1
 
@@ -304,7 +318,8 @@ class Episode:
         self.steady, self.offset = model.TIME_NS_MAX, 0
         now = self.model.now(self.steady, self.wall())
         counters = [counter for limit in self.model.limits for counter in limit.counters.values()]
-        if all(counter.reset_ns(now) == 0 for counter in counters + self.model.dormant):
+        counters += [counter for kept in self.model.dormant.values() for counter in kept.values()]
+        if all(counter.reset_ns(now) == 0 for counter in counters):
             self.say(f"S {self.steady} {self.wall()} {CELLS_ALL}", "S")
             self.say("U", "U 0 0 0")
             self.count["emptied"] += 1
