@@ -58,7 +58,7 @@ MODES = (
     Mode("long", REGIONAL, nodes=(2, 3), rps=(3, 10, 30), seconds=(300, 600)),
     Mode("regions", REGIONAL, regions=(2, 3, 3, 5), nodes=(2, 3), rps=(30, 100, 300, 600)),
     Mode("policy", ("--policy", *samples("tenants"), *examples("login", "saas", "llm-gateway")), nodes=(1, 2, 3, 3)),
-    Mode("stores", ("", *samples("stored", "fallback")), nodes=(1, 2, 3, 3), faults=(STORE_FAULTS,)),
+    Mode("stores", ("", "", *samples("stored", "fallback", "slots")), nodes=(1, 2, 3, 3), faults=(STORE_FAULTS,)),
     Mode("fallback", samples("fallback"), nodes=(3, 4, 5), rps=(100, 400)),
     Mode("hot", samples("hot", "hot", "hot-windows", "exhausted", "burst"), nodes=(3, 4), rps=(3000,),
          seconds=(50,)),
