@@ -8,6 +8,9 @@
 #define DECAY_ARRIVALS 4096U
 #define HEAVY_ARRIVALS 128U
 
+/* Unrelated checks give each flow 4 to 8 arrivals, and a check may have been counted twice itself. */
+#define SPARSE_ARRIVALS_MAX 2U
+
 /* More than any window holds. */
 #define EXTRA_PLACES_MAX (1U << 30)
 
@@ -89,6 +92,12 @@ bool hr_fair_queue_is_contended(const struct hr_fair_queue *queue)
     return queue->count > oldest->length || queue->in_flight > oldest->in_flight;
 }
 
+bool hr_fair_queue_is_sparse(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
+{
+    const struct hr_fair_flow *flow = &queue->flows[flow_of(queue, keys)];
+    return flow->length == 0 && flow->arrivals <= SPARSE_ARRIVALS_MAX;
+}
+
 uint32_t hr_fair_queue_flow_length(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
 {
     return queue->flows[flow_of(queue, keys)].length;
@@ -150,6 +159,7 @@ void hr_fair_queue_push(struct hr_fair_queue *queue, uint32_t index, const struc
     struct hr_fair_flow *flow = &queue->flows[entry->flow];
     if (flow->length++ == 0) {
         flow->head = index;
+        queue->waiting_flows++;
     } else {
         queue->entries[flow->tail].next_in_flow = index;
     }
@@ -166,7 +176,9 @@ static uint32_t remove_head(struct hr_fair_queue *queue, struct hr_fair_flow *fl
     const uint32_t index = flow->head;
     const struct hr_fair_entry *entry = &queue->entries[index];
     flow->head = entry->next_in_flow;
-    flow->length--;
+    if (--flow->length == 0) {
+        queue->waiting_flows--;
+    }
 
     queue->count--;
     if (index == queue->oldest) {

@@ -56,6 +56,7 @@ struct hr_fair_flow {
 
 struct hr_fair_queue {
     uint32_t count, in_flight;
+    uint32_t waiting_flows;  /* that are not empty */
     uint32_t oldest, newest; /* valid if count > 0 */
     struct hr_fair_entry *entries;
     struct hr_fair_flow *flows;
@@ -82,6 +83,9 @@ bool hr_fair_queue_is_heaviest(const struct hr_fair_queue *queue, const struct h
 
 /* The same for an entry that is queued or in flight. */
 bool hr_fair_queue_is_entry_heaviest(const struct hr_fair_queue *queue, uint32_t index);
+
+/* True if the flow of these keys is empty, and has had next to no other arrival of late. */
+bool hr_fair_queue_is_sparse(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys);
 
 /* How many entries a check with these keys would wait behind in its own flow. */
 uint32_t hr_fair_queue_flow_length(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys);

@@ -124,20 +124,22 @@ struct hr_fair_keys hr_router_fair_keys_of(const struct hr_router *router, const
     return keys;
 }
 
+/* A congested queue stays short, because a refusal after the wait costs more than one on arrival. A few long flows
+ * cannot fill it, and it always takes a flow that the flood has missed. */
+bool hr_router_is_congested_for(const struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
+{
+    const struct hr_fair_queue *queue = &router->queue;
+    return now < router->congested_until && queue->count >= CONGESTED_CHECKS_MAX &&
+           queue->waiting_flows >= CONGESTED_CHECKS_MAX / 2 && !hr_fair_queue_is_sparse(queue, keys);
+}
+
 /* A flow may grow only while it is shorter than the room that is left. So the heaviest are refused first, and however
- * many they are, they leave room for the others.
- *
- * A congested queue stays short, because a refusal after the wait costs more than one on arrival. A few long flows
- * cannot fill it. */
+ * many they are, they leave room for the others. */
 bool hr_router_may_queue(const struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes,
                          hr_ns now)
 {
-    const struct hr_fair_queue *queue = &router->queue;
-    if (now < router->congested_until && queue->count >= CONGESTED_CHECKS_MAX &&
-        queue->turn_count >= CONGESTED_CHECKS_MAX / 2) {
-        return false;
-    }
-    return hr_fair_queue_flow_length(queue, keys) < hr_router_room_for_checks(router, params_bytes);
+    return !hr_router_is_congested_for(router, keys, now) &&
+           hr_fair_queue_flow_length(&router->queue, keys) < hr_router_room_for_checks(router, params_bytes);
 }
 
 void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys, hr_ns now)
@@ -296,7 +298,7 @@ static void free_overdue_places(struct hr_router *router, hr_ns now)
 
 void hr_router_tick_queue(struct hr_router *router, hr_ns now)
 {
-    if (router->queue.count > 0 && router->queue.turn_count > HR_FAIR_FLOWS / 2 &&
+    if (router->queue.waiting_flows > HR_FAIR_FLOWS / 2 &&
         now - hr_fair_queue_oldest_at(&router->queue) >= queued_ns_max(router)) {
         router->congested_until = now + CONGESTED_NS;
     }

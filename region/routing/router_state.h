@@ -217,6 +217,7 @@ struct hr_fair_keys hr_router_fair_keys_of(const struct hr_router *router, const
 /* Counts the arrival of a check that cannot begin at once. True: it is of the heaviest keys, and must be refused. */
 bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now);
 
+bool hr_router_is_congested_for(const struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now);
 bool hr_router_may_queue(const struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes,
                          hr_ns now);
 void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys, hr_ns now);

@@ -152,6 +152,38 @@ static void a_lasting_flood_of_many_keys_is_refused_on_arrival_and_the_next_burs
     sim_close(sim);
 }
 
+/* The flood is 2.5 times the capacity, and leaves four of ten flows free. A batch has always just filled the queue, so
+ * a single check needs a free flow that no other has used: a third of them find one. */
+static void a_flood_of_batches_does_not_lock_out_single_checks(void **state)
+{
+    (void)state;
+    enum { PARTS = 40, KEYS = 900, WARM_MS = 300, SINGLES = 200 };
+    struct sim *sim = open_region(slow);
+    uint32_t singles[SINGLES], key = 0, admitted = 0;
+    for (uint32_t ms = 0; ms < WARM_MS + SINGLES; ms++) {
+        if (ms % 2 == 0) {
+            char texts[PARTS][32];
+            const char *parts[PARTS];
+            for (uint32_t i = 0; i < PARTS; i++) {
+                (void)snprintf(texts[i], sizeof(texts[i]), "user=%u", key++ % KEYS);
+                parts[i] = texts[i];
+            }
+            (void)sim_check_many(sim, 0, parts, PARTS);
+        }
+        if (ms >= WARM_MS) {
+            singles[ms - WARM_MS] = check_as(sim, KEYS + ms);
+        }
+        sim_run(sim, MS(1));
+    }
+    sim_run(sim, MS(110));
+    for (uint32_t i = 0; i < SINGLES; i++) {
+        assert_in_range(took(sim_request(sim, singles[i])), 0, MS(60));
+        admitted += is_admitted_exactly(sim_request(sim, singles[i]));
+    }
+    assert_in_range(admitted, SINGLES * 3 / 10, SINGLES);
+    sim_close(sim);
+}
+
 static void other_keys_and_refunds_pass_a_flood(void **state)
 {
     (void)state;
@@ -647,6 +679,7 @@ int main(void)
         cmocka_unit_test(a_burst_waits_for_the_window_and_is_decided),
         cmocka_unit_test(a_flood_is_refused_in_time_and_spends_only_what_it_got),
         cmocka_unit_test(a_lasting_flood_of_many_keys_is_refused_on_arrival_and_the_next_burst_is_not),
+        cmocka_unit_test(a_flood_of_batches_does_not_lock_out_single_checks),
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood),
         cmocka_unit_test(the_window_grows_again_once_answers_are_quick),
         cmocka_unit_test(a_dead_owner_does_not_hold_up_the_others),
