@@ -76,7 +76,7 @@ class Overload(case.Case):
 
         self.assertGreater(during["unsent"] + during["errors"], 0, "the region kept up, so this was no overload")
         self.assertEqual(status(region, *ownership[0]), ownership)
-        self.assertLessEqual(max(admitted[user] for user in SPENT), ADVANCE)
+        self.assertEqual(max(admitted[user] for user in SPENT), 0)
         self.assertLessEqual(max(admitted[user] for user in FRESH), QUOTA + QUOTA // 2 + ADVANCE)
         self.assertEqual(after["errors"], 0)
         self.assertLess(after["latency_us"]["p50"], 3 * before["latency_us"]["p50"])
