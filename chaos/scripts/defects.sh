@@ -321,4 +321,4 @@ for part; do
     esac
 done
 [ "$failed" -eq 0 ]
-echo "all are caught, and without a defect the same seeds pass"
+echo "every defect of these tables is caught: $*"
