@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "base/minmax.h"
+#include "base/units.h"
 
 /* The size changes by a quarter of a check for a quick answer, and by a half for a slow one. In one round trip it
  * therefore grows by a quarter, or is halved. */
@@ -19,6 +20,9 @@
 
 /* Slow answers may also come from a slow network or disk, which asking less does not help. */
 #define HR_CALL_WINDOW_SIZE_MIN 64U
+
+/* On a busy processor most of the delay comes from scheduling. A window below this size adds little to that. */
+#define HR_CALL_WINDOW_SIZE_SMALL 128U
 
 struct hr_call_window {
     uint32_t used;             /* checks */
@@ -47,6 +51,13 @@ static inline bool hr_call_window_has_shrunk(const struct hr_call_window *window
     return window->steps < window->steps_max / 4 * 3;
 }
 
+/* The longest time in which an answer is quick. */
+static inline hr_ns hr_call_window_target_ns(const struct hr_call_window *window, hr_ns deadline_ns)
+{
+    const bool is_small = window->steps < HR_CALL_WINDOW_SIZE_SMALL * HR_CALL_WINDOW_STEPS;
+    return is_small ? deadline_ns / 8 * 3 : deadline_ns / 4;
+}
+
 static inline void hr_call_window_grow(struct hr_call_window *window)
 {
     window->steps = hr_min(window->steps + 1, window->steps_max);
@@ -55,7 +66,7 @@ static inline void hr_call_window_grow(struct hr_call_window *window)
 /* Gives up the places that are not in use. Shrinking would otherwise have no effect for several round trips. */
 static inline void hr_call_window_trim(struct hr_call_window *window)
 {
-    window->steps = hr_min(window->steps, hr_max(window->used, HR_CALL_WINDOW_SIZE_MIN) * HR_CALL_WINDOW_STEPS);
+    window->steps = hr_min(window->steps, hr_max(window->used, HR_CALL_WINDOW_SIZE_SMALL) * HR_CALL_WINDOW_STEPS);
 }
 
 static inline void hr_call_window_shrink(struct hr_call_window *window)

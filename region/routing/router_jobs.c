@@ -142,15 +142,14 @@ void hr_job_leave_window(struct hr_router *router, struct hr_job *job)
     hr_fair_queue_end_flight(&router->queue, index, is_denied);
 }
 
-/* A result is quick within a quarter of the deadline. One after the deadline was reached without a silent node, and
- * says nothing about the load. */
+/* A result after the deadline was reached without a silent node, and says nothing about the load. */
 void hr_job_note_result(struct hr_router *router, const struct hr_job *job, hr_ns now)
 {
     const hr_ns took_ns = now - job->began_at;
     if (job->first_wait_ns == 0 || took_ns >= job->first_wait_ns) {
         return;
     }
-    if (took_ns <= job->first_wait_ns / 4) {
+    if (took_ns <= hr_call_window_target_ns(&router->window, job->first_wait_ns)) {
         hr_call_window_grow(&router->window);
         return;
     }

@@ -19,7 +19,7 @@
 
 static const struct sim_net quick = {.delay_min = MS(1), .delay_max = MS(1)};
 
-/* Answers take more than a quarter of the deadline, so the window shrinks to 64: 8,000 checks a second. */
+/* Answers take more than three eighths of the deadline, so the window shrinks to 64: 8,000 checks a second. */
 static const struct sim_net slow = {.delay_min = MS(4), .delay_max = MS(4)};
 
 static struct sim *open_region_with(struct sim_net net, enum hr_on_unavailable on_unavailable)
@@ -256,6 +256,16 @@ static void assert_none_refused(struct sim *sim)
     for (uint32_t i = 0; i < sim_request_count(sim); i++) {
         assert_true(sim_request(sim, i)->is_answered && !sim_request(sim, i)->is_overload);
     }
+}
+
+/* With a round trip of 6 ms, 20,000 checks a second need 120 places. */
+static void a_small_window_bears_a_longer_round_trip(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region((struct sim_net){.delay_min = MS(3), .delay_max = MS(3)});
+    flood_with_many_keys(sim, 400);
+    assert_none_refused(sim);
+    sim_close(sim);
 }
 
 static void ask_for_one_key(struct sim *sim, uint32_t each_ms, uint32_t duration_ms)
@@ -683,6 +693,7 @@ int main(void)
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood),
         cmocka_unit_test(the_window_grows_again_once_answers_are_quick),
         cmocka_unit_test(a_dead_owner_does_not_hold_up_the_others),
+        cmocka_unit_test(a_small_window_bears_a_longer_round_trip),
         cmocka_unit_test(a_busy_key_is_not_refused_when_its_owner_dies),
         cmocka_unit_test(a_busy_key_gets_the_whole_window),
         cmocka_unit_test(a_check_many_in_a_flood_is_answered_in_time),
