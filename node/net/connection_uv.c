@@ -53,7 +53,7 @@ static bool make_place(struct hr_connections *all, enum hr_door door, hr_ns now)
     return has_place(all, door);
 }
 
-static void on_refused(uv_handle_t *handle)
+static void on_unserved_closed(uv_handle_t *handle)
 {
     struct hr_connection *connection = handle->data;
     connection->all->handles--;
@@ -73,7 +73,7 @@ static void refuse(struct hr_connection *connection)
         (void)recv(fd, all->ciphertext, sizeof(all->ciphertext), MSG_DONTWAIT);
         (void)send(fd, codec->busy.at, codec->busy.bytes, MSG_DONTWAIT | MSG_NOSIGNAL);
     }
-    uv_close((uv_handle_t *)&connection->tcp, on_refused);
+    uv_close((uv_handle_t *)&connection->tcp, on_unserved_closed);
 }
 
 /* False: no memory. */
@@ -184,6 +184,14 @@ static void accept_and_close(struct hr_connections *all, enum hr_door door, uv_s
     uv_close((uv_handle_t *)&all->spare, on_spare_closed);
 }
 
+static bool hand_off(const struct hr_connection *connection)
+{
+    const struct hr_connections_config *config = &connection->all->config;
+    uv_os_fd_t fd;
+    return config->hand_off != NULL && connection->door == HR_DOOR_RPC &&
+           uv_fileno((const uv_handle_t *)&connection->tcp, &fd) == 0 && config->hand_off(config->user, fd);
+}
+
 void hr_connections_accept(struct hr_connections *connections, enum hr_door door, uv_stream_t *listener, int status)
 {
     if (status != 0) {
@@ -198,11 +206,13 @@ void hr_connections_accept(struct hr_connections *connections, enum hr_door door
     struct hr_connection *connection = new_connection(connections, door);
     if (connection == NULL) {
         accept_and_close(connections, door, listener);
-    } else if (uv_accept(listener, hr_connection_stream(connection)) == 0) {
-        enter_or_refuse(connection);
-    } else {
+    } else if (uv_accept(listener, hr_connection_stream(connection)) != 0) {
         connections->stats.accept_failures++;
-        uv_close((uv_handle_t *)&connection->tcp, on_refused);
+        uv_close((uv_handle_t *)&connection->tcp, on_unserved_closed);
+    } else if (hand_off(connection)) {
+        uv_close((uv_handle_t *)&connection->tcp, on_unserved_closed);
+    } else {
+        enter_or_refuse(connection);
     }
 }
 
@@ -218,6 +228,19 @@ static void accept_waiting(struct hr_connections *all)
     }
 }
 
+void hr_connections_adopt(struct hr_connections *connections, enum hr_door door, int fd)
+{
+    struct hr_connection *connection = new_connection(connections, door);
+    if (connection != NULL && uv_tcp_open(&connection->tcp, fd) == 0) {
+        enter_or_refuse(connection);
+        return;
+    }
+    (void)close(fd); /* nothing was written to it */
+    if (connection != NULL) {
+        uv_close((uv_handle_t *)&connection->tcp, on_unserved_closed);
+    }
+}
+
 void hr_connections_accept_last(struct hr_connections *connections, enum hr_door door, uv_stream_t *listener)
 {
     uv_os_fd_t listening = -1;
@@ -227,15 +250,7 @@ void hr_connections_accept_last(struct hr_connections *connections, enum hr_door
         if (fd < 0) {
             return;
         }
-        struct hr_connection *connection = new_connection(connections, door);
-        if (connection != NULL && uv_tcp_open(&connection->tcp, fd) == 0) {
-            enter_or_refuse(connection);
-            continue;
-        }
-        (void)close(fd); /* nothing was written to it */
-        if (connection != NULL) {
-            uv_close((uv_handle_t *)&connection->tcp, on_refused);
-        }
+        hr_connections_adopt(connections, door, fd);
     }
 }
 

@@ -88,6 +88,9 @@ typedef uint32_t hr_connections_admit(void *user, const struct hr_call *calls, u
 /* Called after each read, before its bytes are served and the clock is read, so that other workers may act. */
 typedef void hr_connections_yield(void *user);
 
+/* Offers the socket of a new RPC connection. True: another worker has a duplicate of it, and serves it. */
+typedef bool hr_connections_hand_off(void *user, int fd);
+
 /* Takes the params of a notification `peer`, which come from another node (peer_wire.h). `inbound`: the connection, for
  * hr_connections_send, or 0 unless that node is known to read from it. True: the params announce that it does. */
 typedef bool hr_connections_peer(void *user, uint64_t inbound, struct hr_span params, struct hr_now now);
@@ -110,6 +113,7 @@ struct hr_connections_config {
     hr_connections_prepare *prepare;     /* NULL: nothing is prepared */
     hr_connections_admit *admit;         /* NULL: each is served by itself */
     hr_connections_yield *yield;         /* may be NULL */
+    hr_connections_hand_off *hand_off;   /* NULL: all connections stay */
     hr_connections_peer *peer;           /* NULL: such notifications are ignored */
     hr_connections_is_sealed *is_sealed; /* NULL: no connection proves to be a node's */
     hr_connections_page *page;           /* NULL: there are none */
@@ -154,6 +158,9 @@ void hr_connections_free(struct hr_connections *connections);
 
 /* In the connection callback of a listener, with the status that it was called with. */
 void hr_connections_accept(struct hr_connections *connections, enum hr_door door, uv_stream_t *listener, int status);
+
+/* Takes ownership of an accepted socket, and serves or refuses it. */
+void hr_connections_adopt(struct hr_connections *connections, enum hr_door door, int fd);
 
 /* Before a listener is closed, which would reset the connections that wait in its backlog: takes them. */
 void hr_connections_accept_last(struct hr_connections *connections, enum hr_door door, uv_stream_t *listener);

@@ -16,6 +16,8 @@ struct slot {
     uint32_t stops;          /* nesting depth of hr_worker_pool_stop */
     bool is_in, was_in;      /* it holds its lock; it held it before hr_worker_pool_stop */
     _Atomic bool is_resting; /* a message must wake it */
+    _Atomic uint64_t connections_given, connections_ended;
+    _Atomic bool is_full; /* of connections, at any door */
 };
 
 /* TURNSTILE is held by the worker that pauses the others, and they wait at it. WAKES protects `wakes`. SHORT is
@@ -185,6 +187,37 @@ bool hr_worker_pool_next(struct hr_worker_pool *pool, uint32_t to, uint32_t *ret
         slot->from = (slot->from + 1) % pool->count;
     }
     return false;
+}
+
+/* --- RPC connections --- */
+
+static uint64_t connection_count(const struct slot *slot)
+{
+    const uint64_t ended = atomic_load(&slot->connections_ended); /* first, so that it cannot exceed the other */
+    return atomic_load(&slot->connections_given) - ended;
+}
+
+uint32_t hr_worker_pool_least_connected(const struct hr_worker_pool *pool, uint32_t preferred)
+{
+    uint32_t least = preferred;
+    for (uint32_t i = 0; i < pool->count; i++) {
+        if (!atomic_load(&pool->slots[i].is_full) &&
+            connection_count(&pool->slots[i]) < connection_count(&pool->slots[least])) {
+            least = i;
+        }
+    }
+    return least;
+}
+
+void hr_worker_pool_count_connection(struct hr_worker_pool *pool, uint32_t number)
+{
+    (void)atomic_fetch_add(&pool->slots[number].connections_given, 1);
+}
+
+void hr_worker_pool_report_connections(struct hr_worker_pool *pool, uint32_t number, uint64_t ended, bool is_full)
+{
+    atomic_store_explicit(&pool->slots[number].connections_ended, ended, memory_order_release);
+    atomic_store_explicit(&pool->slots[number].is_full, is_full, memory_order_relaxed);
 }
 
 /* --- pausing --- */

@@ -52,6 +52,16 @@ void hr_worker_pool_publish(struct hr_worker_pool *pool, uint32_t from);
 bool hr_worker_pool_next(struct hr_worker_pool *pool, uint32_t to, uint32_t *ret_from, uint8_t *ret_kind,
                          struct hr_span *ret_body);
 
+/* --- RPC connections; any worker's thread --- */
+
+/* The worker that has the fewest and is not full, or `preferred` if none has fewer. Two workers that ask at once may
+ * get the same. */
+uint32_t hr_worker_pool_least_connected(const struct hr_worker_pool *pool, uint32_t preferred);
+
+/* Count a connection before its worker gets it. That worker reports how many have been closed or refused in all. */
+void hr_worker_pool_count_connection(struct hr_worker_pool *pool, uint32_t number);
+void hr_worker_pool_report_connections(struct hr_worker_pool *pool, uint32_t number, uint64_t ended, bool is_full);
+
 /* --- pausing --- */
 
 /* A worker enters before it touches its core or any node-wide state, and leaves before it waits for events. Entering

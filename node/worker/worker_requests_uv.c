@@ -72,6 +72,7 @@ struct hr_connections *hr_worker_new_connections(struct hr_worker *worker)
                                                       .prepare = prepare,
                                                       .admit = admit,
                                                       .yield = config->pool != NULL ? yield : NULL,
+                                                      .hand_off = config->pool != NULL ? hr_worker_hand_off : NULL,
                                                       .peer = config->has_peers ? hr_worker_on_peer : NULL,
                                                       .is_sealed = hr_worker_is_sealed,
                                                       .page = page,

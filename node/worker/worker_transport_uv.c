@@ -1,4 +1,5 @@
 #include <assert.h>
+#include <fcntl.h>
 #include <string.h>
 
 #include "gossip/swim/direct_address.h"
@@ -16,8 +17,9 @@
 
 #define CONNECT_EVERY_NS (100 * HR_NS_PER_MS)
 
-/* Message kind between workers: a sealed packet from another node. */
+/* Message kinds between workers, beside the core's: a sealed packet from another node, and an accepted socket. */
 #define PACKET 0
+#define SOCKET UINT8_MAX
 
 static_assert(HR_PACKET_BYTES_MAX + HR_CORE_MESSAGE_BYTES_MAX <= HR_WORKER_POOL_RING_BYTES / 2 - 16,
               "a packet fits a ring");
@@ -31,6 +33,48 @@ static struct hr_span gossip_address(const struct hr_worker *worker, uint32_t me
         return hr_direct_address(members, member, room);
     }
     return hr_span_of(members->all[member].gossip);
+}
+
+/* --- spreading connections --- */
+
+/* The kernel spreads connections by a hash, and a client has so few that one worker often gets most of the load. */
+bool hr_worker_hand_off(void *user, int fd)
+{
+    const struct hr_worker *worker = user;
+    struct hr_worker_pool *pool = worker->config.pool;
+    const uint32_t from = worker->config.number, to = hr_worker_pool_least_connected(pool, from);
+    int duplicate = -1;
+    if (to != from && !hr_worker_pool_is_draining(pool) &&
+        hr_worker_pool_has_room(pool, from, sizeof(duplicate) + HR_CORE_MESSAGE_BYTES_MAX)) {
+        duplicate = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    }
+    if (duplicate < 0) {
+        hr_worker_pool_count_connection(pool, from);
+        return false;
+    }
+    const struct hr_span body = {(const char *)&duplicate, sizeof(duplicate)};
+    hr_worker_pool_count_connection(pool, to);
+    (void)hr_worker_pool_put(pool, from, to, SOCKET, body); /* there is room */
+    hr_worker_pool_publish(pool, from);
+    return true;
+}
+
+static void adopt(struct hr_worker *worker, struct hr_span body)
+{
+    int fd;
+    hr_assert(body.bytes == sizeof(fd));
+    memcpy(&fd, body.at, sizeof(fd));
+    hr_connections_adopt(worker->connections, HR_DOOR_RPC, fd);
+    (void)uv_async_send(&worker->wake); /* the socket is polled only once the loop has run again */
+}
+
+void hr_worker_report_connections(const struct hr_worker *worker)
+{
+    const struct hr_connections_stats *stats = hr_connections_stats(worker->connections);
+    const uint64_t given = stats->doors[HR_DOOR_RPC].total + stats->doors[HR_DOOR_RPC].refused;
+    hr_worker_pool_report_connections(worker->config.pool, worker->config.number,
+                                      given - stats->doors[HR_DOOR_RPC].open,
+                                      stats->open >= worker->config.connections_max);
 }
 
 /* --- receiving --- */
@@ -172,6 +216,8 @@ struct hr_now hr_worker_take_messages(struct hr_worker *worker, struct hr_now no
         now = hr_clock_now(worker->config.clock);
         if (kind == PACKET) {
             pass_on(worker, 0, body, now);
+        } else if (kind == SOCKET) {
+            adopt(worker, body);
         } else {
             hr_core_receive_message(worker->config.core, from, (enum hr_peer_message_kind)kind, body, now);
         }

@@ -145,6 +145,7 @@ void hr_worker_run(struct hr_worker *worker)
     while (uv_run(loop, UV_RUN_NOWAIT) != 0) {
         if (worker->phase < HR_WORKER_CLOSING) {
             take_turn(worker);
+            hr_worker_report_connections(worker);
         }
         sleep_unlocked(worker);
     }

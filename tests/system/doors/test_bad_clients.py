@@ -149,6 +149,20 @@ class BadClients(doors.Case):
         self.assertEqual(self.closing(doors.Http(node, "http")).ask("/readyz").status, 200)
         self.assertGreater(doors.metric(node, 'headroom_connections_closed_total{reason="evicted"}'), 0)
 
+    def test_rpc_connections_go_to_the_worker_that_has_room(self):
+        node, = self.nodes(workers=4, more="rpc: {connections: 16}")
+        node.start()
+        clients = []
+        for kept in 0, 5, 10:
+            while len(clients) > kept:
+                clients.pop(0).close()
+            cluster.until("they are closed",
+                          lambda: doors.metric(node, 'headroom_connections{listener="rpc"}') == len(clients))
+            while len(clients) < 16:
+                clients.append(self.closing(doors.Rpc(node)))
+                self.assertTrue(clients[-1].works())
+            self.assertFalse(doors.works(node, "rpc"))
+
     def test_clients_without_a_token_make_room(self):
         node = self.node(workers=1, has_auth=True, more="rpc: {connections: 8}")
         kept = self.closing(doors.Redis(node, TOKENS["check"]))

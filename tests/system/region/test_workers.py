@@ -7,7 +7,7 @@ FILE = case.limits_file(f"name: spend, key: [user], algorithm: quota, quota: {QU
                         f"name: sure, key: [sure], algorithm: quota, quota: {QUOTA}/year, durability: reserved",
                         "name: hold, key: [job], algorithm: concurrency, slots: 10, ttl: 1h")
 COUNTERS = 30
-CONNECTIONS = 6  # to each node: of two workers one has none of them once in thirty times
+CONNECTIONS = 6  # to each node
 PATIENT = {"deadline": "5s"}
 
 

@@ -18,7 +18,7 @@ import urllib.request
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "crash"))
 from node import Node, until  # noqa: E402  its folder is known only now
 
-CONNECTIONS = 12  # of which all land on one of two workers once in two thousand times
+CONNECTIONS = 12
 LIMIT = """  - name: {name}
     key: [{key}]
     algorithm: quota
