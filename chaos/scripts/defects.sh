@@ -68,7 +68,7 @@ outcome-lost    1 1 3 150 90s
 silence-waits   1 1 3 150 90s
 share-free      2 1 3 150 90s
 fallback-blind  1 $fallback
-fallback-whole  1 $fallback
+fallback-whole  1 1 3 400 60s --keys 10 --limits chaos/defects/fallback.yaml --schedule chaos/defects/isolated.txt
 busy-is-dead    1 1 3 200 28s --workload customers --keys 200 --flush 100ms $overload
 charge-lost     1 $fallback
 charge-twice    1 $fallback
