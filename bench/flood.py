@@ -36,6 +36,7 @@ LOADS_PER_ROUND_MAX = 12
 OPTIONAL_LOADS_MAX = 3  # for a figure without a requirement
 CRASHES, CRASH_AT_S, CRASH_S = 3, 1, 6
 PIPELINED_AIM = 0.95
+STOLEN_PART_MAX = 0.02  # a tenth of what nodes behind nginx get
 SMOKE_CAPACITY = 300  # so that a smoke run is no load
 
 
@@ -206,11 +207,13 @@ class Trial:
     def offer_at_speed(self, speed: float, what: str, rate: float,
                        groups: Sequence[Group] = (Group(),)) -> tuple[Result, bool]:
         """Also tells whether the servers' core has kept this speed."""
-        began_at = time.monotonic()
+        began_at, stolen_before_s = time.monotonic(), speed_probe.stolen_s(int(lab.SERVER_CPU))
         result = self.offer(what, rate, groups)
+        stolen_s = speed_probe.stolen_s(int(lab.SERVER_CPU)) - stolen_before_s
         is_steady = self.options.probe.has_kept(speed, began_at, began_at + self.options.seconds)
+        is_steady &= stolen_s <= STOLEN_PART_MAX * self.options.seconds
         if not is_steady:
-            lab.note("    the host's speed changed")
+            lab.note(f"    the host's speed changed; it took the core for {stolen_s:.2f} s")
         return result, is_steady or self.options.smoke
 
 

@@ -12,6 +12,7 @@ PERIOD_S = 0.02
 LOOP_STEPS = 1000  # 1 or 2 % of the core
 SLICE_S = 0.25
 TOLERANCE = 0.1
+STEAL_FIELD = 8
 SAMPLES_MAX = 1 << 12  # a ring of over a minute
 
 
@@ -32,6 +33,13 @@ def sample(cpu: int, taken_at: Any, took_ns: Any) -> None:
         taken_at[index] = time.monotonic()
         index = (index + 1) % SAMPLES_MAX
         time.sleep(PERIOD_S)
+
+
+def stolen_s(cpu: int) -> float:
+    """The time so far in which the host ran something else on this core. A process's own time leaves that out."""
+    with open("/proc/stat", encoding="ascii") as lines:
+        fields = next(line.split() for line in lines if line.startswith(f"cpu{cpu} "))
+    return int(fields[STEAL_FIELD]) / os.sysconf("SC_CLK_TCK")
 
 
 class SpeedProbe:
