@@ -236,6 +236,7 @@ void hr_connections_adopt(struct hr_connections *connections, enum hr_door door,
         return;
     }
     (void)close(fd); /* nothing was written to it */
+    connections->stats.doors[door].refused++;
     if (connection != NULL) {
         uv_close((uv_handle_t *)&connection->tcp, on_unserved_closed);
     }

@@ -191,8 +191,12 @@ bool hr_worker_pool_next(struct hr_worker_pool *pool, uint32_t to, uint32_t *ret
 
 /* --- RPC connections --- */
 
+/* A full worker has more than any other. */
 static uint64_t connection_count(const struct slot *slot)
 {
+    if (atomic_load(&slot->is_full)) {
+        return UINT64_MAX;
+    }
     const uint64_t ended = atomic_load(&slot->connections_ended); /* first, so that it cannot exceed the other */
     return atomic_load(&slot->connections_given) - ended;
 }
@@ -201,8 +205,7 @@ uint32_t hr_worker_pool_least_connected(const struct hr_worker_pool *pool, uint3
 {
     uint32_t least = preferred;
     for (uint32_t i = 0; i < pool->count; i++) {
-        if (!atomic_load(&pool->slots[i].is_full) &&
-            connection_count(&pool->slots[i]) < connection_count(&pool->slots[least])) {
+        if (connection_count(&pool->slots[i]) < connection_count(&pool->slots[least])) {
             least = i;
         }
     }

@@ -56,6 +56,7 @@ static bool page(void *user, struct hr_span path, struct hr_page *ret_page)
 static void yield(void *user)
 {
     struct hr_worker *worker = user;
+    hr_worker_report_connections(worker);
     hr_worker_pool_enter(worker->config.pool, worker->config.number);
 }
 

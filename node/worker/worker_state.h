@@ -145,7 +145,7 @@ bool hr_worker_on_peer(void *user, uint64_t inbound, struct hr_span params, stru
 /* A hr_connections_is_sealed; likewise. */
 bool hr_worker_is_sealed(void *user, struct hr_span params);
 
-/* A hr_connections_hand_off; likewise. It needs a pool, and each worker's report after each turn. */
+/* A hr_connections_hand_off; likewise. It needs a pool, and each worker's report before each turn and yield. */
 bool hr_worker_hand_off(void *user, int fd);
 void hr_worker_report_connections(const struct hr_worker *worker);
 

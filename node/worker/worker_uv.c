@@ -144,8 +144,8 @@ void hr_worker_run(struct hr_worker *worker)
     hr_worker_pool_enter(worker->config.pool, worker->config.number);
     while (uv_run(loop, UV_RUN_NOWAIT) != 0) {
         if (worker->phase < HR_WORKER_CLOSING) {
-            take_turn(worker);
             hr_worker_report_connections(worker);
+            take_turn(worker);
         }
         sleep_unlocked(worker);
     }
