@@ -180,7 +180,7 @@ key-unbound       unit/gossip/unit_gossip unit/gossip/message/envelope
 loan-empties      unit_node unit/node/core/sharing
 delays-bunch      unit_node unit/node/core/sharing
 queue-shared      unit_node unit/node/core/sharing
-epoch-stuck       unit_node unit/node/core/cap_regions
+epoch-stuck       unit_node unit/node/core/cap_regions a_typo_in_one_region_is_reported_and_undone
 debt-forgiven     unit_node unit/node/core/cap_regions
 retired-keeps     unit_node unit/node/core/cap_regions
 removed-forgotten unit_node unit/node/core/cap_regions
@@ -274,8 +274,8 @@ catch_anywhere() { # DEFECT SEED ...
 }
 
 check_unit() { # DEFECT PROGRAM NAME [CASE]; the program ends at its next output after the first failure
-    found=$(HEADROOM_DEFECT=$1 HEADROOM_DEFECT_CASE=${4:-*} "$units/$2" "$3" 2>&1 | grep -m 1 '^\[  FAILED  \] [a-z]') ||
-        { printf '%-17s MISSED by %s\n' "$1" "$3"; return 1; }
+    found=$(HEADROOM_DEFECT=$1 HEADROOM_DEFECT_CASE=${4:-*} "$units/$2" "$3" 2>&1 |
+        grep -m 1 '^\[  FAILED  \] [a-z]') || { printf '%-17s MISSED by %s\n' "$1" "$3"; return 1; }
     printf '%-17s caught by %s\n' "$1" "${found##* }"
 }
 
