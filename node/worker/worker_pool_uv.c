@@ -191,7 +191,7 @@ bool hr_worker_pool_next(struct hr_worker_pool *pool, uint32_t to, uint32_t *ret
 
 /* --- RPC connections --- */
 
-/* A full worker has more than any other. */
+/* UINT64_MAX for a full worker, so that any other is chosen first. */
 static uint64_t connection_count(const struct slot *slot)
 {
     if (atomic_load(&slot->is_full)) {

@@ -323,8 +323,8 @@ void hr_worker_write_out(struct hr_worker *worker, struct hr_now now)
 }
 
 /* A write to another node costs more than a decision. So while turns read a lot, outgoing packets wait to be sent
- * together with the next turn's. Under light load they are sent at once. So they are after a full turn: the next is
- * likely to be as long, and on a shared processor it may begin many milliseconds later. */
+ * together with the next turn's. Under light load they are sent at once. A full turn also sends them at once: the next
+ * is likely to be as long, and on a shared processor it may begin many milliseconds later. */
 bool hr_worker_may_hold_packets(struct hr_worker *worker, hr_ns now)
 {
     uint64_t bytes_in = hr_connections_stats(worker->connections)->bytes_in;

@@ -142,7 +142,7 @@ void hr_job_leave_window(struct hr_router *router, struct hr_job *job)
     hr_fair_queue_end_flight(&router->queue, index, is_denied);
 }
 
-/* A result after the deadline was reached without a silent node, and says nothing about the load. */
+/* A result that comes after the deadline has waited for a silent node, so it says nothing about the load. */
 void hr_job_note_result(struct hr_router *router, const struct hr_job *job, hr_ns now)
 {
     const hr_ns took_ns = now - job->began_at;
