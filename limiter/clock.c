@@ -10,7 +10,7 @@ bool hr_limiter_set_common_wall(struct hr_limiter *limiter, struct hr_common_wal
     limiter->has_uncharged &= wall.is_awaited;
     limiter->common_wall = wall;
     if (!wall.is_awaited) {
-        hr_previous_undo_early_rescues(limiter);
+        hr_previous_finish_deletions(limiter);
     }
     return must_charge;
 }

@@ -44,11 +44,7 @@ struct hr_limiter {
         uint32_t pass; /* of the sweep, when the last of them began */
     } closing;
     bool has_uncharged; /* see hr_limiter_set_common_wall */
-    /* While the common wall time is awaited: the latest ends of closed periods, in Unix seconds (memory/previous.h). */
-    struct {
-        int64_t rescued_s;  /* closed here, by this node's own clock */
-        int64_t received_s; /* closed in a record */
-    } period_ends;
+    bool has_deleted;   /* a cell may have HR_CELL_DELETED */
 
     /* Policy. */
     const struct hr_limit_set *set; /* NULL: none yet */

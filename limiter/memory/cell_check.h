@@ -26,6 +26,7 @@ static inline void hr_cell_check(const struct hr_limiter *limiter, const struct 
               (limiter->usage.used > 0 && hr_usage_find(&limiter->usage, cell->id) != 0));
     hr_assert(!hr_cell_has(cell, HR_CELL_OUTSTANDING) || hr_outstanding_find(limiter->outstanding, cell->id) != NULL);
     hr_assert(!hr_cell_has(cell, HR_CELL_FLIPPED) || limiter->changes.has_flipped);
+    hr_assert(!hr_cell_has(cell, HR_CELL_DELETED) || limiter->has_deleted);
 
     /* The next flush finds a changed cell, and saves a bucket's debt under the rate that it was counted in. */
     hr_assert(!hr_cell_has(cell, HR_CELL_DIRTY) || hr_table_is_block_dirty(&limiter->table, cell));

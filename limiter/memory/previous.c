@@ -86,21 +86,40 @@ static void close_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     }
 }
 
+/* Updates the cell. NULL unless it is due. */
+static const struct hr_version *version_if_due(struct hr_limiter *limiter, struct hr_cell *cell)
+{
+    struct hr_context context = hr_limiter_context(limiter, limiter->now);
+    const struct hr_version *version = hr_cell_update(limiter, cell, &context);
+    return version != NULL && hr_previous_is_due(cell, version, &context) ? version : NULL;
+}
+
+static int64_t period_after(const struct hr_cell *cell, const struct hr_version *version)
+{
+    return hr_quota_next_period(&version->clock, &version->rule, cell->state.quota.period);
+}
+
+/* True if the period of a cell that is due has a closed counter already. */
+static bool is_closed(struct hr_limiter *limiter, const struct hr_cell *cell, const struct hr_version *version)
+{
+    struct hr_context context = hr_limiter_context(limiter, limiter->now);
+    const struct hr_cell *kept = hr_cell_find(limiter, hr_previous_id(cell->id), &context);
+    return kept != NULL && kept->state.quota.period >= period_after(cell, version);
+}
+
 /* Both cells hold the same period only after records have arrived from a store or an owner. Then the greater count
  * wins if may_replace, and else the closed one. True if the cell itself now holds the previous period. */
 static bool close_if_due(struct hr_limiter *limiter, struct hr_cell *cell, bool may_replace)
 {
-    struct hr_context context = hr_limiter_context(limiter, limiter->now), other = context;
-    const struct hr_version *version = hr_cell_update(limiter, cell, &context);
-    if (version == NULL || version->is_dormant || !hr_previous_is_due(cell, version, &context)) {
+    const struct hr_version *version = version_if_due(limiter, cell);
+    cell->flags &= (uint16_t)~HR_CELL_DELETED; /* the caller may be about to charge it */
+    if (version == NULL || version->is_dormant) {
         return false;
     }
-    int64_t next_period = hr_quota_next_period(&version->clock, &version->rule, cell->state.quota.period);
     struct hr_cell *kept = hr_table_find(&limiter->table, hr_previous_id(cell->id));
-    bool is_closed =
-        kept != NULL && hr_cell_update(limiter, kept, &other) != NULL && kept->state.quota.period >= next_period;
-    if (!is_closed || (may_replace && kept->state.quota.used < cell->state.quota.used)) {
-        close_cell(limiter, cell, kept, next_period);
+    if (kept == NULL || !is_closed(limiter, cell, version) ||
+        (may_replace && kept->state.quota.used < cell->state.quota.used)) {
+        close_cell(limiter, cell, kept, period_after(cell, version));
     }
     if (kept != NULL) {
         cell->state = (union hr_state){.quota = {0}};
@@ -171,81 +190,100 @@ void hr_previous_end_closing(struct hr_limiter *limiter)
     limiter->closing.has_any = false;
 }
 
-/* The Unix second at which a closed cell's period ended. 0: it is not a closed cell of a quota in force. */
-static int64_t closed_at_s(const struct hr_limiter *limiter, const struct hr_cell *cell)
+/* True if only this node's clock, which may be ahead, says that the cell's period is over. `record` may be NULL. */
+static bool is_end_unproven(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_saved_quota *record)
 {
-    const struct hr_version *version = hr_cell_version(limiter, cell);
-    if (!hr_id_is_previous(cell->id) || !version->keeps_previous || version->is_dormant || version->is_retired) {
-        return 0;
+    const struct hr_version *version = limiter->common_wall.is_awaited ? version_if_due(limiter, cell) : NULL;
+    if (version == NULL || version->is_dormant || is_closed(limiter, cell, version)) {
+        return false;
     }
-    return hr_period_numbered(version->rule.zone, version->rule.unit, cell->state.quota.period).begin_s;
+    return record == NULL || record->unit != (uint64_t)version->rule.unit ||
+           record->period < period_after(cell, version);
+}
+
+static bool may_rescue(const struct hr_limiter *limiter, const struct hr_cell *cell)
+{
+    return hr_cell_version(limiter, cell)->keeps_previous && !hr_defect(PREVIOUS_LOST);
 }
 
 bool hr_previous_rescue(struct hr_limiter *limiter, struct hr_cell *cell)
 {
-    if (!hr_cell_version(limiter, cell)->keeps_previous || hr_defect(PREVIOUS_LOST)) {
+    if (!may_rescue(limiter, cell)) {
         return false;
     }
-    const bool must_stay = close_if_due(limiter, cell, false);
-    const struct hr_cell *kept =
-        limiter->common_wall.is_awaited ? hr_table_find(&limiter->table, hr_previous_id(cell->id)) : NULL;
-    if (kept != NULL) {
-        limiter->period_ends.rescued_s = hr_max(limiter->period_ends.rescued_s, closed_at_s(limiter, kept));
+    if (is_end_unproven(limiter, cell, NULL)) {
+        cell->flags |= HR_CELL_DELETED;
+        limiter->has_deleted = true;
+        return true;
     }
-    return must_stay;
+    return close_if_due(limiter, cell, false);
 }
 
-void hr_previous_note_received(struct hr_limiter *limiter, const struct hr_cell *cell)
+/* Closes or drops a cell whose deletion has waited. Another cell may then have moved into its place. */
+static void finish_deletion(struct hr_limiter *limiter, struct hr_cell *cell)
 {
-    if (limiter->common_wall.is_awaited) {
-        limiter->period_ends.received_s = hr_max(limiter->period_ends.received_s, closed_at_s(limiter, cell));
-    }
-}
-
-static void lower_floor(struct hr_version *version, int64_t at_s)
-{
-    if (version->in_use && !version->is_retired && !version->is_dormant && version->clock.has_floor) {
-        const int64_t period = hr_period_at(version->rule.zone, version->rule.unit, at_s).number;
-        version->clock.floor = hr_min(version->clock.floor, period);
-    }
-}
-
-static void undo_closings_after(struct hr_limiter *limiter, int64_t at_s)
-{
-    struct hr_versions *versions = &limiter->versions;
-    for (uint32_t i = 1; i < versions->end; i++) {
-        lower_floor(&versions->versions[i], at_s);
-    }
-    for (uint32_t i = versions->inline_first; i < versions->inline_end; i++) {
-        lower_floor(&versions->versions[i], at_s);
-    }
-
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, limiter->now));
-    for (uint64_t i = 0; i < hr_table_cell_count(&limiter->table); i++) {
-        struct hr_cell *cell = hr_table_settle(&limiter->table, &limiter->table.cells[i]);
-        if (cell->version == 0 || !hr_id_is_previous(cell->id)) {
-            continue;
-        }
-        const struct hr_version *version = hr_cell_update(limiter, cell, &context);
-        if (version != NULL && closed_at_s(limiter, cell) > at_s) {
-            cell->state = (union hr_state){.quota = {0}};
-            cell->flags &= (uint16_t) ~(HR_CELL_ASSUMED | HR_CELL_RESET);
-            hr_cell_note_converted(limiter, cell, version);
-        }
-    }
-}
-
-void hr_previous_undo_early_rescues(struct hr_limiter *limiter)
-{
-    if (limiter->period_ends.rescued_s == 0) {
+    hr_assert((cell->flags & HR_CELL_DELETED) != 0);
+    if (close_if_due(limiter, cell, false) || version_if_due(limiter, cell) != NULL) { /* a dormant one stays due */
         return;
     }
-    const int64_t now_s = hr_limiter_wall(limiter, limiter->now).ns / HR_NS_PER_S;
-    const int64_t reached_s = hr_max(now_s, limiter->period_ends.received_s);
-    if (limiter->period_ends.rescued_s > reached_s) {
-        undo_closings_after(limiter, reached_s);
+    const struct hr_context context = hr_limiter_context(limiter, limiter->now);
+    hr_cell_forget_record(limiter, cell);
+    cell->flags &= (uint16_t)~HR_CELL_STORED; /* a full ring of deletions must not revive it */
+    if (hr_cell_can_drop(limiter, cell)) {
+        hr_cell_drop(limiter, cell, &context);
     }
-    limiter->period_ends.rescued_s = 0;
+}
+
+/* The cell with HR_CELL_DELETED whose previous period has this id, or NULL. */
+static struct hr_cell *find_deleted(struct hr_limiter *limiter, struct hr_id128 previous)
+{
+    struct hr_cell *cell = hr_table_first_with_hi(&limiter->table, previous.hi);
+    for (; cell->version != 0 && cell->id.hi == previous.hi; cell++) {
+        if ((cell->flags & HR_CELL_DELETED) != 0 && hr_id128_equal(hr_previous_id(cell->id), previous)) {
+            return cell;
+        }
+    }
+    return NULL;
+}
+
+bool hr_previous_prepare_replace(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot)
+{
+    const struct hr_saved_quota record = hr_saved_quota_unpack(snapshot);
+    if (hr_id_is_previous(snapshot->id)) {
+        struct hr_cell *deleted = find_deleted(limiter, snapshot->id);
+        if (deleted != NULL && !is_end_unproven(limiter, deleted, &record)) {
+            finish_deletion(limiter, deleted);
+        }
+        return true;
+    }
+
+    struct hr_cell *cell = hr_table_find(&limiter->table, snapshot->id);
+    if (cell == NULL || !may_rescue(limiter, cell) || cell->state.quota.period == record.period) {
+        return true;
+    }
+    if (!is_end_unproven(limiter, cell, &record)) {
+        (void)close_if_due(limiter, cell, false);
+        return true;
+    }
+    const bool is_blank =
+        record.period == 0 && record.used == 0 && snapshot->reserved_units == 0 && snapshot->usage_bytes == 0;
+    return !(is_blank && hr_previous_rescue(limiter, cell));
+}
+
+void hr_previous_finish_deletions(struct hr_limiter *limiter)
+{
+    hr_assert(!limiter->common_wall.is_awaited);
+    if (!limiter->has_deleted) {
+        return;
+    }
+    limiter->has_deleted = false;
+    hr_limiter_advance(limiter, limiter->now); /* to the region's time */
+    for (uint64_t i = 0; i < hr_table_cell_count(&limiter->table); i++) {
+        struct hr_cell *cell = &limiter->table.cells[i];
+        while (cell->version != 0 && (hr_table_settle(&limiter->table, cell)->flags & HR_CELL_DELETED) != 0) {
+            finish_deletion(limiter, cell);
+        }
+    }
 }
 
 struct hr_id128 hr_previous_id_at(struct hr_limiter *limiter, struct hr_version *version, struct hr_id128 id,

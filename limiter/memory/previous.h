@@ -31,17 +31,18 @@ void hr_previous_begin_closing(struct hr_limiter *limiter, struct hr_version *ve
 /* Call after sweeping. It visits every cell, at most once in a pass of the sweep. */
 void hr_previous_end_closing(struct hr_limiter *limiter);
 
-/* Call before a record from the store or the owner replaces or deletes a cell. The record of the closed counter may not
- * have been written, so the cell is closed, unless that record has arrived. True: the cell now holds the previous
- * period, and must stay. */
+/* Call before the store or the owner deletes a cell. The record of the closed counter may not have been written, so a
+ * cell that is due is closed, unless that record has arrived. While the region's time is awaited, it only gets
+ * HR_CELL_DELETED, and waits for that time or for its key's next record. True: the cell must stay. */
 bool hr_previous_rescue(struct hr_limiter *limiter, struct hr_cell *cell);
 
-/* Call after a record has been taken into a cell. A closed one proves that the region has reached its period's end. */
-void hr_previous_note_received(struct hr_limiter *limiter, const struct hr_cell *cell);
+/* The same before a snapshot replaces a cell of another period. While the time is awaited, only a snapshot of a later
+ * period closes it. False: skip the snapshot, which is blank and waits as a deletion. Invalidates pointers to cells. */
+bool hr_previous_prepare_replace(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot);
 
-/* Call when the region's time is no longer awaited. A clock that was ahead may have taken a plain deletion for the
- * closing of the current period. If so, this visits every cell, deletes those counts, and lets the period go on. */
-void hr_previous_undo_early_rescues(struct hr_limiter *limiter);
+/* Call when the region's time is no longer awaited. Closes the cells with HR_CELL_DELETED that are due by that time,
+ * and drops the others. If there have been any, it visits every cell. */
+void hr_previous_finish_deletions(struct hr_limiter *limiter);
 
 /* The id of the counter for what was spent at Unix second at_s: that of the previous period if at_s lies in it, else
  * `id`. The counter has been closed if it was due. */

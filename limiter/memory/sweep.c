@@ -86,7 +86,7 @@ static void refresh_cell(struct hr_limiter *limiter, struct hr_cell *cell)
 }
 
 /* A closed cell proves that its period was kept, where the history (history.h) is younger: after an upgrade or a
- * restore. One without a period has been undone. */
+ * restore. One without a period proves nothing. */
 static void note_kept(struct hr_version *base, const struct hr_cell *cell)
 {
     if (base->kept_since_s == 0 && base->keeps_previous && hr_id_is_previous(cell->id) &&

@@ -52,6 +52,7 @@ struct hr_cell {
 
 #define HR_CELL_RECEIPT 0x400U    /* this node has made it as a receipt (late_charge.h) */
 #define HR_CELL_HALF_SPENT 0x800U /* a fallback counter that has spent half of its allowance (fallback.h) */
+#define HR_CELL_DELETED 0x1000U   /* quota: its deletion may be a closing, and awaits the region's time (previous.h) */
 
 /* Dirty cells are found by block, with one bit for each block that may hold one. Blocks are small, so that few clean
  * cells are read when dirty ones are sparse. */

@@ -125,6 +125,9 @@ HR_FLAT static bool save_cell(struct hr_limiter *limiter, struct hr_cell *cell, 
     }
     hr_merge_save_recent(limiter, cell, hr_cell_version(limiter, cell), snapshot);
     cell->flags = (uint16_t)((cell->flags & ~HR_CELL_MARK) | HR_CELL_STORED | limiter->changes.refresh.mark);
+    if ((cell->flags & HR_CELL_DELETED) != 0) { /* the next start must find both the count and its deletion */
+        hr_cell_forget_record(limiter, cell);
+    }
     return true;
 }
 

@@ -25,7 +25,7 @@ static const struct hr_range everything = {0, UINT64_MAX};
 static struct fixture_limit limit;
 static struct fixture node, other;
 
-static struct {
+static struct records {
     uint32_t count;
     struct {
         struct hr_counter_snapshot snapshot;
@@ -142,16 +142,37 @@ static void replay(uint32_t count, bool is_standby)
     }
 }
 
-/* Starts `other` from its store with a clock that is ahead. It then learns the time of `node`. */
-static void start_ahead(uint32_t count, int64_t ahead_ns)
+/* Starts `other` from its store with a clock that is ahead. */
+static void load_ahead(uint32_t count, int64_t ahead_ns)
 {
     reopen_other();
     other.now.wall.ns += ahead_ns;
     hr_limiter_set_common_wall(other.limiter, (struct hr_common_wall){.is_awaited = true});
     deliver(count, false);
     fixture_sweep(&other);
+}
+
+static void learn_time(void)
+{
     const struct hr_common_wall common = {.is_known = true, .ahead_ns = node.now.wall.ns - node.now.steady};
     hr_limiter_set_common_wall(other.limiter, common);
+}
+
+static void start_ahead(uint32_t count, int64_t ahead_ns)
+{
+    load_ahead(count, ahead_ns);
+    learn_time();
+}
+
+/* Replaces the records by what `other` saves in a compaction. */
+static void compact_other(void)
+{
+    records.count = 0;
+    hr_limiter_begin_refresh(other.limiter);
+    while (hr_limiter_is_refreshing(other.limiter)) {
+        fixture_sweep(&other);
+    }
+    flush_of(&other);
 }
 
 static struct hr_counter_snapshot export_first(enum hr_range_purpose purpose)
@@ -259,6 +280,88 @@ static void a_deletion_that_is_loaded_by_a_clock_ahead_ends_no_period(void **sta
     pass(TO_MIDNIGHT);
     assert_usage(&other, ANN, 0, 3);
     assert_usage(&other, "user=bob", 0, 1000);
+}
+
+static void a_second_start_with_a_clock_ahead_reopens_no_quota(void **state)
+{
+    for (int compacts = 0; compacts < 2; compacts++) {
+        assert_int_equal(tear_down(state) + set_up(state), 0);
+        assert_true(fixture_take(&node, ANN, 700));
+        flush();
+        assert_true(hr_limiter_range_drop(node.limiter, everything, node.now));
+        assert_true(fixture_take(&node, "user=bob", 1000));
+        flush();
+        load_ahead(records.count, DAYS(1));
+        if (compacts) {
+            compact_other();
+        }
+        flush_of(&other);
+        start_ahead(records.count, DAYS(1));
+        assert_false(fixture_take(&other, "user=bob", 1));
+        assert_usage(&other, ANN, 0, 0);
+    }
+}
+
+static void a_deletion_that_is_read_by_a_clock_ahead_keeps_the_last_period(void **state)
+{
+    (void)state;
+    assert_true(fixture_take(&node, ANN, 700));
+    pass(DAYS(1));
+    assert_true(fixture_take(&node, ANN, 5));
+    flush();
+    hr_limiter_apply_forgotten(node.limiter, counter_of_ann().id, node.now);
+    flush();
+    for (uint64_t used = 0; used < 2; used++) { /* the second time, the counter has returned */
+        for (int is_standby = 0; is_standby < 2; is_standby++) {
+            load_ahead(0, DAYS(1));
+            deliver(records.count, is_standby);
+            learn_time();
+            assert_usage(&other, ANN, used, 700);
+        }
+        assert_true(fixture_take(&node, ANN, 1));
+        flush();
+    }
+}
+
+static void a_crash_at_any_record_and_another_before_the_time_is_known_keep_the_last_period(void **state)
+{
+    (void)state;
+    for (uint64_t day = 0; day < 4; day++) {
+        assert_true(fixture_take(&node, ANN, day == 3 ? 695 - day : 700 - day));
+        flush();
+        const uint32_t first = records.count;
+        pass(DAYS(1));
+        assert_true(fixture_take(&node, ANN, day < 2 ? 0 : 5));
+        fixture_sweep(&node);
+        flush();
+        const struct records all = records;
+        for (uint32_t count = first; count <= all.count; count++) {
+            load_ahead(count, 0);
+            compact_other();
+            flush_of(&other);
+            start_ahead(records.count, 0);
+            assert_int_equal(try_reading(&other, ANN), HR_OK);
+            assert_int_equal(other.decision.rows[0].previous, 700 - day);
+            records = all;
+        }
+    }
+}
+
+static void a_closing_that_is_loaded_whole_needs_one_cell(void **state)
+{
+    (void)state;
+    for (int day = 0; day < 3; day++) {
+        assert_true(fixture_take(&node, ANN, 700));
+        flush();
+        pass(DAYS(1));
+        for (int i = 0; i < 2; i++) {
+            fixture_sweep(&node);
+            flush();
+        }
+        load_ahead(0, 0);
+        deliver(records.count, false);
+        assert_int_equal(hr_limiter_usage(other.limiter).counters, 1);
+    }
 }
 
 static void an_empty_count_that_is_swept_by_a_clock_ahead_ends_no_period(void **state)
@@ -752,6 +855,10 @@ int main(void)
         TEST(a_crash_at_any_record_keeps_the_last_period),
         TEST(a_count_that_was_handed_over_is_not_the_last_period_after_a_restart),
         TEST(a_deletion_that_is_loaded_by_a_clock_ahead_ends_no_period),
+        TEST(a_second_start_with_a_clock_ahead_reopens_no_quota),
+        TEST(a_deletion_that_is_read_by_a_clock_ahead_keeps_the_last_period),
+        TEST(a_crash_at_any_record_and_another_before_the_time_is_known_keep_the_last_period),
+        TEST(a_closing_that_is_loaded_whole_needs_one_cell),
         TEST(an_empty_count_that_is_swept_by_a_clock_ahead_ends_no_period),
         TEST(a_true_closing_holds_when_the_time_is_learned),
         TEST(an_outdated_copy_is_not_the_last_period_after_a_restart),
