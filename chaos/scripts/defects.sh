@@ -130,7 +130,7 @@ epoch-stuck       1 2 2 50 60s $acts/lower.txt
 debt-forgiven     1 2 2 50 75s $acts/weight.txt
 lone-forgets      1 2 2 50 60s $acts/add.txt
 ledger-dropped    1 2 2 50 60s $acts/retire.txt
-retired-keeps     1 3 2 50 60s $acts/retire.txt
+retired-keeps     1 3 2 10 90s --keys 100 --limits $idle.yaml --schedule chaos/defects/retired.txt
 removed-forgotten 1 3 2 50 60s $acts/retire.txt
 weight-splits     1 3 2 50 60s $acts/retire.txt
 lone-absorbs      1 2 2 50 80s $acts/return.txt
