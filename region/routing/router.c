@@ -29,7 +29,6 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
                               .refused_at = INT64_MIN};
     struct hr_router *router = hr_bump_take(bump, 1, sizeof(*router), 64);
     parts.config.deadline_ns = config->deadline_ns > 0 ? config->deadline_ns : HR_CALL_DEADLINE_NS;
-    uint32_t gathers_max = config->gathers_max > 0 ? config->gathers_max : HR_ROUTER_GATHERS_MAX;
     hr_buffer_pool_init(&parts.buffers, 2 * config->jobs_max, bump);
     uint32_t recent = 1024;
     while (recent < 2 * config->jobs_max) {
@@ -40,7 +39,8 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
     parts.jobs = hr_bump_take(bump, config->jobs_max, sizeof(struct hr_job), 64);
     hr_slots_init(&parts.slots, config->jobs_max, bump);
     hr_fair_queue_init(&parts.queue, config->jobs_max, bump);
-    parts.gathers = hr_bump_take(bump, gathers_max, sizeof(struct hr_gather), 64);
+    parts.gathers = hr_bump_take(bump, config->jobs_max, sizeof(struct hr_gather), 64);
+    hr_slots_init(&parts.gather_slots, config->jobs_max, bump);
     parts.ready = parts.gathered = (struct hr_job_list){HR_ROUTER_NONE, HR_ROUTER_NONE};
     parts.blocked_checks = parts.blocked_others = parts.ready;
     for (uint32_t i = 0; i < HR_JOB_LISTS; i++) {
@@ -50,9 +50,6 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
         return NULL;
     }
     *router = parts;
-    for (uint32_t i = 0; i < gathers_max; i++) {
-        router->gathers[i].next = i + 1 < gathers_max ? i + 1 : HR_ROUTER_NONE;
-    }
     return router;
 }
 
@@ -60,22 +57,19 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
 
 static void free_gather(struct hr_router *router, uint32_t index)
 {
-    struct hr_gather *gather = &router->gathers[index];
-    for (uint32_t part = gather->first; part != HR_ROUTER_NONE;) {
+    for (uint32_t part = router->gathers[index].first; part != HR_ROUTER_NONE;) {
         uint32_t next = router->jobs[part].next_part;
         hr_job_free(router, &router->jobs[part]);
         part = next;
     }
-    gather->next = router->gather_free;
-    router->gather_free = index;
+    hr_slots_free(&router->gather_slots, index);
 }
 
 /* False: there is no room for all parts, and none was accepted. */
 static bool take_many(struct hr_router *router, const struct hr_asker *asker, struct hr_span params, hr_ns now)
 {
     struct hr_fault fault;
-    uint32_t index = router->gather_free;
-    if (index == HR_ROUTER_NONE || !hr_params_decode(HR_METHOD_CHECK_MANY, params, &router->params, &fault)) {
+    if (!hr_params_decode(HR_METHOD_CHECK_MANY, params, &router->params, &fault)) {
         return false;
     }
     uint32_t count = router->params.requests.count;
@@ -84,8 +78,9 @@ static bool take_many(struct hr_router *router, const struct hr_asker *asker, st
     }
     struct hr_unpacker in = {router->params.requests.values};
     struct hr_span one;
+    const uint32_t index = hr_slots_take(&router->gather_slots);
+    hr_assert(count > 0 && index != HR_SLOT_NONE); /* each gather holds a job, and one is free */
     struct hr_gather *gather = &router->gathers[index];
-    router->gather_free = gather->next;
     *gather = (struct hr_gather){.asker = *asker,
                                  .first = HR_ROUTER_NONE,
                                  .last = HR_ROUTER_NONE,

@@ -88,7 +88,7 @@ struct hr_gather {
     uint32_t coming;      /* the next part to start; HR_ROUTER_NONE: all have started */
     hr_ns defer_until;    /* shared by all parts, so that together they are deferred no longer than one request */
     uint32_t count, left;
-    uint32_t next; /* link of the answered or free list */
+    uint32_t next; /* link of the answered list */
 };
 
 struct hr_job_list {
@@ -107,8 +107,8 @@ struct hr_router {
     struct hr_recent seen; /* calls from other nodes that may repeat */
     struct hr_job *jobs;
     struct hr_slots slots; /* of `jobs` */
-    uint32_t gather_free;
     struct hr_gather *gathers;
+    struct hr_slots gather_slots;
     struct hr_job_list ready, gathered;
     struct hr_job_list blocked_checks, blocked_others;
     struct hr_job_lists answered, out;

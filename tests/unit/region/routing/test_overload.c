@@ -184,6 +184,27 @@ static void a_flood_of_batches_does_not_lock_out_single_checks(void **state)
     sim_close(sim);
 }
 
+static void a_flood_of_small_batches_of_one_key_does_not_refuse_other_batches(void **state)
+{
+    (void)state;
+    enum { BATCHES = 300 };
+    static const char *const flood[] = {FLOODER, FLOODER}, *const honest[] = {"user=a", "user=b"};
+    struct sim *sim = open_region(slow);
+    for (uint32_t ms = 0; ms < BATCHES; ms++) {
+        for (uint32_t i = 0; i < 10; i++) {
+            (void)sim_check_many(sim, 0, flood, COUNT(flood));
+        }
+        (void)sim_check_many(sim, 0, honest, COUNT(honest));
+        sim_run(sim, MS(1));
+    }
+    sim_run(sim, MS(110));
+    assert_true(hr_router_counts(sim_router(sim, 0)).overloaded > 0);
+    for (uint32_t i = 0; i < COUNT(honest); i++) {
+        assert_int_equal(sim_remaining(sim, 0, honest[i]), CAPACITY - BATCHES);
+    }
+    sim_close(sim);
+}
+
 static void other_keys_and_refunds_pass_a_flood(void **state)
 {
     (void)state;
@@ -690,6 +711,7 @@ int main(void)
         cmocka_unit_test(a_flood_is_refused_in_time_and_spends_only_what_it_got),
         cmocka_unit_test(a_lasting_flood_of_many_keys_is_refused_on_arrival_and_the_next_burst_is_not),
         cmocka_unit_test(a_flood_of_batches_does_not_lock_out_single_checks),
+        cmocka_unit_test(a_flood_of_small_batches_of_one_key_does_not_refuse_other_batches),
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood),
         cmocka_unit_test(the_window_grows_again_once_answers_are_quick),
         cmocka_unit_test(a_dead_owner_does_not_hold_up_the_others),
