@@ -17,7 +17,7 @@ struct slot {
     bool is_in, was_in;      /* it holds its lock; it held it before hr_worker_pool_stop */
     _Atomic bool is_resting; /* a message must wake it */
     _Atomic uint64_t connections_given, connections_ended;
-    _Atomic bool is_full; /* of connections, at any door */
+    _Atomic uint64_t connections_given_max; /* the worker is then full */
 };
 
 /* TURNSTILE is held by the worker that pauses the others, and they wait at it. WAKES protects `wakes`. SHORT is
@@ -194,11 +194,9 @@ bool hr_worker_pool_next(struct hr_worker_pool *pool, uint32_t to, uint32_t *ret
 /* UINT64_MAX for a full worker, so that any other is chosen first. */
 static uint64_t connection_count(const struct slot *slot)
 {
-    if (atomic_load(&slot->is_full)) {
-        return UINT64_MAX;
-    }
     const uint64_t ended = atomic_load(&slot->connections_ended); /* first, so that it cannot exceed the other */
-    return atomic_load(&slot->connections_given) - ended;
+    const uint64_t given = atomic_load(&slot->connections_given);
+    return given < atomic_load(&slot->connections_given_max) ? given - ended : UINT64_MAX;
 }
 
 uint32_t hr_worker_pool_least_connected(const struct hr_worker_pool *pool, uint32_t preferred)
@@ -217,10 +215,10 @@ void hr_worker_pool_count_connection(struct hr_worker_pool *pool, uint32_t numbe
     (void)atomic_fetch_add(&pool->slots[number].connections_given, 1);
 }
 
-void hr_worker_pool_report_connections(struct hr_worker_pool *pool, uint32_t number, uint64_t ended, bool is_full)
+void hr_worker_pool_report_connections(struct hr_worker_pool *pool, uint32_t number, uint64_t ended, uint64_t given_max)
 {
     atomic_store_explicit(&pool->slots[number].connections_ended, ended, memory_order_release);
-    atomic_store_explicit(&pool->slots[number].is_full, is_full, memory_order_relaxed);
+    atomic_store_explicit(&pool->slots[number].connections_given_max, given_max, memory_order_relaxed);
 }
 
 /* --- pausing --- */

@@ -135,10 +135,31 @@ static void every_message_finds_its_reader_at_work_or_wakes_it(void **state)
     hr_worker_pool_free(pool);
 }
 
+static void a_burst_of_connections_fills_no_worker_beyond_its_room(void **state)
+{
+    (void)state;
+    struct hr_worker_pool *pool = hr_worker_pool_new(WORKERS);
+    assert_non_null(pool);
+    hr_worker_pool_report_connections(pool, 0, 0, 16);
+    hr_worker_pool_report_connections(pool, 1, 0, 2);
+    uint32_t given[WORKERS] = {0};
+    for (uint32_t i = 0; i < 10; i++) {
+        const uint32_t to = hr_worker_pool_least_connected(pool, i % WORKERS);
+        hr_worker_pool_count_connection(pool, to);
+        given[to]++;
+    }
+    assert_int_equal(given[1], 2);
+
+    hr_worker_pool_report_connections(pool, 1, 1, 3);
+    assert_int_equal(hr_worker_pool_least_connected(pool, 0), 1);
+    hr_worker_pool_free(pool);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_message_finds_its_reader_at_work_or_wakes_it),
+        cmocka_unit_test(a_burst_of_connections_fills_no_worker_beyond_its_room),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
