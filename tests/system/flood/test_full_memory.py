@@ -91,7 +91,7 @@ class ReturningKeys(Full):
                 file.write("chaos: true\n")
         node = region.start().nodes[0]
         self.expect(ask(node, "api_key", customers, cost), allowed=len(customers))
-        junk = ask(node, "api_key", named("junk", ROOM * len(region.nodes)))
+        junk = ask(node, "api_key", named("junk", region.counters * len(region.nodes)))
         self.assertTrue(junk["refused"])
         return junk["allowed"]
 
@@ -115,6 +115,13 @@ class ReturningKeys(Full):
         self.fill(region, customers, cost=1)
         self.turn_month(region)
         self.assertTrue(ask(region.nodes[0], "api_key", named("more", 1000))["refused"])
+        self.expect_served(region.nodes[0], customers, previous=1)
+
+    def test_a_thousand_customers_of_one_node_are_served(self):
+        region = self.region(case.limits_file(self.QUOTA), 1, workers=1, counters=20_000)
+        customers = named("customer", 1000)
+        self.fill(region, customers, cost=1)
+        self.turn_month(region)
         self.expect_served(region.nodes[0], customers, previous=1)
 
     def test_customers_are_served_after_a_restart_although_the_made_up_keys_return_first(self):

@@ -15,6 +15,9 @@ import redis_node
 import rpc
 
 QUOTA, CONNECTIONS, EACH = 100_000, 5, 800
+WINDOW_MAX = 512
+LIMITS = case.limits_file(f"name: monthly, key: [api_key], quota: {QUOTA}/month",
+                          "name: jobs, key: [job], algorithm: concurrency, slots: 1, ttl: 1h")
 
 
 def metric(node, name):
@@ -68,8 +71,7 @@ def checks(key, count):
 class Overload(case.Case):
     def start_with_door(self, door, more=""):
         """Two nodes of a started region, and the port of the first one's door."""
-        region = self.region(case.limits_file(f"name: monthly, key: [api_key], quota: {QUOTA}/month"),
-                             deadline="10s", workers=1)
+        region = self.region(LIMITS, deadline="10s", workers=1)
         node = region.nodes[0]
         node.write(http=True)
         port, file = node.rpc_port + 2000, pathlib.Path(node.file)
@@ -109,6 +111,29 @@ class Overload(case.Case):
         cluster.until("refusals spend nothing",
                       lambda: case.remaining(node, {"api_key": flooder}) == QUOTA - admitted)
         cluster.until("the problem ends", lambda: "overloaded" not in problems(node))
+
+    def test_charges_refunds_and_releases_overtake_the_queued_checks(self):
+        node, owner, _ = self.start_with_door("api")
+        flooder, = remote_keys(node, owner, 1)
+        job, = remote_keys(node, owner, 1, lambda key: node.ask("check", attributes={"job": key}, peek=True))
+        lease = node.ask("check", attributes={"job": job})["limits"][0]["lease"]
+        node.ask("check", attributes={"api_key": flooder}, cost=10)
+        *floods, last = [self.enterContext(contextlib.closing(node.client())) for _ in range(CONNECTIONS + 1)]
+        for client in *floods, last:
+            client.ask("status")
+        calls = [("release", {"lease": lease}), ("refund", {"attributes": {"api_key": flooder}, "cost": 10}),
+                 ("charge", {"attributes": {"api_key": flooder}, "cost": QUOTA}), ("status", {})]
+
+        with overloaded(node, owner, floods, checks(flooder, EACH), 1000):
+            last.socket.sendall(b"".join(rpc.pack([0, i, name, [params]]) for i, (name, params) in enumerate(calls)))
+            self.assertEqual(last.next()[0], 3)  # so the node has read the others
+
+        self.assertEqual(sorted(last.next() for _ in range(3)),
+                         [(0, None, {"released": True}), (1, None, {"refunded": True}), (2, None, {"charged": True})])
+        answers = [client.next() for client in floods for _ in range(EACH)]
+        decisions = [result for _, error, result in answers if error is None]
+        self.assertGreater(len(decisions), 2 * WINDOW_MAX)
+        self.assertLessEqual(case.admitted(decisions), WINDOW_MAX)  # those that had left before the charge
 
     def test_envoy_does_not_repeat_a_refused_check_without_its_id(self):
         node, owner, port = self.start_with_door("grpc", "envoy: {native_domains: [edge]}\n")
