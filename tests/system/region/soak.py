@@ -1,13 +1,15 @@
 """Two regions of three nodes under load and random faults, on links with 150 ms and 1 % loss.
 
 Every quota must have counted what was admitted, and memory, descriptors and the stores must stay flat. The
-decision log must stay within its rotation. After each kind of fault the callers pause, and the nodes must go idle."""
+decision log must stay within its rotation. After each kind of fault the callers pause, and the nodes must go idle.
+Faults that make counts inexact come last, and only idleness is judged after them."""
 import argparse
 import collections
 import contextlib
 import os
 import pathlib
 import random
+import resource
 import threading
 import time
 
@@ -30,13 +32,16 @@ FAR = ("delay 150ms", "loss 1%")
 LINK_FAULTS = ("cut us", "mute eu", "deaf eu", "dead_flow eu", "dead_flow us", "bandwidth 200kbit/s", "loss 10%",
                "delay 400ms")
 FAULTS = (*LINK_FAULTS, "restart", "restart", "reboot")
+INEXACT_FAULTS = ("crash", "pause", "failing disk", "clock step", "flood")
+INEXACT_FAULT_S = 8
+FLOOD_CLIENTS = 10
 UNKNOWN_PART_MAX = 0.05  # each check without a clean answer makes the ledger less exact
 # What the second half may need beyond the first: a factor and a constant.
 GROWTH = {"memory": (1.1, 4 << 20), "descriptors": (1, 8), "store": (1.25, 1 << 20)}
 # The decision log grows until it rotates, and its buffer becomes resident as entries pass through it. Both are small
 # here, so that the log does rotate, and the buffer neither looks like a leak nor hides one.
 LOG_FILES, LOG_FILE_MIB = 2, 1
-SETTINGS = f"audit: {{buffer: 1MiB, file_max: {LOG_FILE_MIB}MiB, files: {LOG_FILES}}}\n"
+SETTINGS = f"chaos: true\naudit: {{buffer: 1MiB, file_max: {LOG_FILE_MIB}MiB, files: {LOG_FILES}}}\n"
 
 
 class Load(threading.Thread):
@@ -54,9 +59,15 @@ class Load(threading.Thread):
                 continue
             node = self.dice.choice(self.nodes)
             with contextlib.suppress(OSError):
-                wan.check(node, "brief", [self.dice.getrandbits(48) for _ in CUSTOMERS])
+                self.ask_as_strangers(node)
                 for kind in KINDS:
                     self.spend(node, kind)
+
+    def ask_as_strangers(self, node):
+        """Ever new keys, with ids."""
+        keys = [str(self.dice.getrandbits(48)) for _ in CUSTOMERS]
+        with contextlib.closing(node.client()) as client:
+            client.ask_all([("check", {"attributes": {"brief": key}, "id": key}) for key in keys])
 
     def spend(self, node, kind):
         self.unknown.update((kind, one) for one in CUSTOMERS)
@@ -90,6 +101,42 @@ def strike(world, fault, dice):
         for node in nodes:
             time.sleep(2)
             node.start()
+    settle(world)
+
+
+def strike_inexactly(world, fault, dice):
+    node = dice.choice(world.all)
+    print(time.strftime("%T"), fault, node.region, node.name, flush=True)
+    if fault == "crash":
+        node.kill()
+        time.sleep(INEXACT_FAULT_S)
+        node.start()
+    elif fault == "pause":
+        node.pause()
+        time.sleep(INEXACT_FAULT_S)
+        node.resume()
+    elif fault == "failing disk":
+        before = resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (0, resource.RLIM_INFINITY))
+        time.sleep(INEXACT_FAULT_S)
+        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, before)
+    elif fault == "clock step":
+        node.ask("chaos.clock", wall_offset_ms=60_000)
+        time.sleep(INEXACT_FAULT_S)
+        node.ask("chaos.clock", wall_offset_ms=0)
+    else:
+        flood(node)
+    settle(world)
+
+
+def flood(node):
+    """Sends bursts until the node has refused checks for overload."""
+    burst = [(client, "check", {"attributes": dict.fromkeys(KINDS, str(one))})
+             for client in range(FLOOD_CLIENTS) for one in OCCASIONAL] * 20
+    with contextlib.closing(cluster.Pool([node] * FLOOD_CLIENTS)) as pool:
+        cluster.until("the node is overloaded", lambda: any("[OVERLOADED]" in str(one) for one in pool.ask_all(burst)))
+
+
+def settle(world):
     for region in world.regions.values():
         region.settle()
     world.await_links()
@@ -174,11 +221,24 @@ def strict_miscounts(world, loads):
             yield f"strict {one} could spend {units} of {SMALL}"
 
 
-def soak(world, seconds, dice):
+def start_loads(world, dice):
     loads = {name: Load(world.regions[name].nodes, random.Random(dice.random())) for name in world.names}
-    samples, kinds_seen, end = [], set(), time.monotonic() + seconds
     for load in loads.values():
         load.start()
+    return loads
+
+
+def stop_loads(loads):
+    for load in loads.values():
+        assert load.is_alive()
+        load.is_over.set()
+        load.join()
+
+
+def soak(world, seconds, dice):
+    """Returns the wrong results."""
+    loads = start_loads(world, dice)
+    samples, kinds_seen, end = [], set(), time.monotonic() + seconds
     assert_idle(world, loads, "the start")  # so that the first fault finds standbys with complete copies
     # A fault's first occurrence makes pages of fixed pools resident. So each half has every fault.
     while time.monotonic() < end or len(samples) < 2 * len(FAULTS):
@@ -192,16 +252,21 @@ def soak(world, seconds, dice):
                 kinds_seen.add(fault)
                 assert_idle(world, loads, fault)
     assert_idle(world, loads, "all faults")
-    for load in loads.values():
-        assert load.is_alive()
-        load.is_over.set()
-        load.join()
+    stop_loads(loads)
     print(len(samples), "faults")
     with contextlib.suppress(AssertionError):  # the list below says what is wrong
         cluster.until("the last reports arrive", lambda: not any(miscounts(world, loads)))
-    wrong = [*growth(samples), *bad_answers(loads), *miscounts(world, loads), *strict_miscounts(world, loads)]
-    assert not wrong, f"{len(wrong)} wrong results:\n" + "\n".join(wrong[:20])
-    print("passed")
+    return [*growth(samples), *bad_answers(loads), *miscounts(world, loads), *strict_miscounts(world, loads)]
+
+
+def assert_idle_after_inexact_faults(world, dice):
+    loads = start_loads(world, dice)
+    for fault in dice.sample(INEXACT_FAULTS, len(INEXACT_FAULTS)):
+        ask_occasionally(world)
+        strike_inexactly(world, fault, dice)
+        time.sleep(3)
+        assert_idle(world, loads, fault)
+    stop_loads(loads)
 
 
 def main():
@@ -214,7 +279,12 @@ def main():
     print("seed", options.seed)
     with wan.World(os.path.abspath(options.build), LIMITS, 3, FAR, SETTINGS) as world:
         world.start().await_links()
-        soak(world, options.seconds, random.Random(options.seed))
+        dice = random.Random(options.seed)
+        wrong = soak(world, options.seconds, dice)
+        print(f"{len(wrong)} wrong results", *wrong[:20], sep="\n", flush=True)
+        assert_idle_after_inexact_faults(world, dice)
+        assert not wrong, "see the wrong results above"
+    print("passed")
 
 
 if __name__ == "__main__":
