@@ -94,7 +94,7 @@ static enum hr_err load_versions(struct hr_limiter *limiter, const struct hr_lim
 {
     hr_limiter_spill_notes(limiter); /* their versions may retire */
     *ret_has_leaving = hr_dormant_prepare_load(limiter, set, now);
-    if (limiter->versions.ends_keeping) {
+    if (limiter->versions.ends_keeping && !limiter->common_wall.is_awaited) {
         hr_previous_close_all(limiter);
     }
     return hr_versions_load(&limiter->versions, set, &limiter->counter_secret, now, limiter->sweep.pass);

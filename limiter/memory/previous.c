@@ -138,6 +138,7 @@ HR_APART void hr_previous_close(struct hr_limiter *limiter, struct hr_id128 id)
 
 void hr_previous_close_all(struct hr_limiter *limiter)
 {
+    hr_assert(!limiter->common_wall.is_awaited); /* a clock that is ahead would reopen spent quotas */
     for (uint64_t i = 0; i < hr_table_cell_count(&limiter->table); i++) {
         struct hr_cell *cell = hr_table_settle(&limiter->table, &limiter->table.cells[i]);
         if (hr_cell_version(limiter, cell)->keeps_previous) {
@@ -276,7 +277,6 @@ void hr_previous_finish_deletions(struct hr_limiter *limiter)
     if (!limiter->has_deleted) {
         return;
     }
-    limiter->has_deleted = false;
     hr_limiter_advance(limiter, limiter->now); /* to the region's time */
     for (uint64_t i = 0; i < hr_table_cell_count(&limiter->table); i++) {
         struct hr_cell *cell = &limiter->table.cells[i];
@@ -284,6 +284,7 @@ void hr_previous_finish_deletions(struct hr_limiter *limiter)
             finish_deletion(limiter, cell);
         }
     }
+    limiter->has_deleted = false;
 }
 
 struct hr_id128 hr_previous_id_at(struct hr_limiter *limiter, struct hr_version *version, struct hr_id128 id,

@@ -285,7 +285,8 @@ void hr_limiter_save_again(struct hr_limiter *limiter, struct hr_id128 counter)
 
 void hr_limiter_forget_again(struct hr_limiter *limiter, struct hr_id128 counter)
 {
-    if (hr_table_find(&limiter->table, counter) == NULL) {
+    const struct hr_cell *cell = hr_table_find(&limiter->table, counter);
+    if (cell == NULL || (cell->flags & HR_CELL_DELETED) != 0) {
         hr_forgotten_add(&limiter->changes.forgotten, counter);
     }
 }

@@ -302,6 +302,25 @@ static void a_second_start_with_a_clock_ahead_reopens_no_quota(void **state)
     }
 }
 
+static void a_reload_with_a_clock_ahead_reopens_no_quota(void **state)
+{
+    for (int keeps = 0; keeps < 2; keeps++) {
+        assert_int_equal(tear_down(state) + set_up(state), 0);
+        assert_true(fixture_take(&node, ANN, 700));
+        flush();
+        assert_true(hr_limiter_range_drop(node.limiter, everything, node.now));
+        assert_true(fixture_take(&node, "user=bob", 1000));
+        flush();
+        load_ahead(records.count, DAYS(1));
+        limit.keep_previous = keeps;
+        limit.rule = quota(900, HR_DAY, NULL);
+        fixture_load(&other, &limit, 1);
+        learn_time();
+        assert_false(fixture_take(&other, "user=bob", 1));
+        assert_true(fixture_take(&other, ANN, 900));
+    }
+}
+
 static void a_deletion_that_is_read_by_a_clock_ahead_keeps_the_last_period(void **state)
 {
     (void)state;
@@ -856,6 +875,7 @@ int main(void)
         TEST(a_count_that_was_handed_over_is_not_the_last_period_after_a_restart),
         TEST(a_deletion_that_is_loaded_by_a_clock_ahead_ends_no_period),
         TEST(a_second_start_with_a_clock_ahead_reopens_no_quota),
+        TEST(a_reload_with_a_clock_ahead_reopens_no_quota),
         TEST(a_deletion_that_is_read_by_a_clock_ahead_keeps_the_last_period),
         TEST(a_crash_at_any_record_and_another_before_the_time_is_known_keep_the_last_period),
         TEST(a_closing_that_is_loaded_whole_needs_one_cell),
