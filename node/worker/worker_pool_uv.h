@@ -59,7 +59,7 @@ bool hr_worker_pool_next(struct hr_worker_pool *pool, uint32_t to, uint32_t *ret
 uint32_t hr_worker_pool_least_connected(const struct hr_worker_pool *pool, uint32_t preferred);
 
 /* Count a connection before its worker gets it. That worker reports how many have been closed or refused in all,
- * and the total at which it will be full. So connections that are still on their way take up its room too. */
+ * and the total at which it will be full. So connections that are still in transit take up its room too. */
 void hr_worker_pool_count_connection(struct hr_worker_pool *pool, uint32_t number);
 void hr_worker_pool_report_connections(struct hr_worker_pool *pool, uint32_t number, uint64_t ended,
                                        uint64_t given_max);
