@@ -23,6 +23,8 @@ def banned(node, *values):
     client = node.client()
     answers = client.ask_all([("check", case.check({"key": value})) for value in values])
     client.close()
+    for answer in answers:
+        assert isinstance(answer, dict), answer
     return [value for value, answer in zip(values, answers) if not answer["allowed"]]
 
 
@@ -44,6 +46,7 @@ class Lists(case.Case):
         self.assertEqual(answer, {"removed": True})
         nodes[3].ask("lists.add", name="banned", values=MANY, ttl="1h")
         nodes[1].start()
+        world.regions["eu"].settle()
         all_ban(["42", "2001:db8::1", "10.1.2.4"] + MANY, asked + MANY, nodes)
 
         for node in nodes:
