@@ -78,9 +78,13 @@ class Layout(case.Case):
         roles = self.roles()
         [other] = set(region.nodes) - set(roles)
         cluster.until("usage is exact", lambda: accuracy() == "exact")
+        for node in roles:  # or they might evict it before it is back, which makes the figures only `brief`
+            node.pause()
         other.kill()
         shutil.rmtree(other.data)
         other.start()
+        for node in roles:
+            node.resume()
         self.assertEqual(self.roles(), roles)
         cluster.until("it is back", lambda: roles[0].ask("status")["cluster"]["nodes_away"] == 0)
         cluster.until("usage is marked as a loss", lambda: accuracy() == "loss")
