@@ -78,7 +78,14 @@ class Case(case.Case):
         return sum(answer["allowed"] for answer in answers)
 
     def await_spent(self, region, limit, customer):
-        cluster.until(f"{region} knows the usage", lambda: wan.remaining(self.node(region), limit, [customer]) == [0])
+        try:
+            cluster.until(f"{region} knows the usage",
+                          lambda: wan.remaining(self.node(region), limit, [customer]) == [0])
+        except AssertionError as error:
+            for node in self.world.all:
+                answer, = wan.check(node, limit, [customer], cost=0)
+                error.add_note(f"{node.region} {node.name}: {answer} {problems(node)}\n{node.read_log()[-2000:]}")
+            raise
 
     def assert_quotas_hold(self):
         for limit in "share", "observed":
