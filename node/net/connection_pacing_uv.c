@@ -96,9 +96,10 @@ static void fill_round_from_queue(struct hr_connections *all)
 
 /* --- rounds --- */
 
+/* Handshakes have their own time and queue. In this queue, a crowd of them would hold up open connections. */
 static bool is_paced(const struct hr_connection *connection)
 {
-    return !connection->is_member && connection->door != HR_DOOR_OPERATOR;
+    return !connection->is_member && connection->door != HR_DOOR_OPERATOR && !hr_connection_may_handshake(connection);
 }
 
 static bool is_time_used_up(const struct hr_read_pacing *pacing, hr_ns now)

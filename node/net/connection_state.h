@@ -337,6 +337,9 @@ void hr_codec_connection_refuse(struct hr_connection *connection, enum hr_door_r
 
 /* --- connection_tls_uv.c --- */
 
+/* True if its next read may be a step of a handshake. */
+bool hr_connection_may_handshake(const struct hr_connection *connection);
+
 /* Renews the time for handshakes, and reads from the next few of `handshakes` again. Call it once in each turn. */
 void hr_connections_resume_handshakes(struct hr_connections *all);
 

@@ -117,15 +117,20 @@ static bool choose_transport(struct hr_connection *connection, struct hr_span *f
 
 /* --- taking turns with handshakes --- */
 
+bool hr_connection_may_handshake(const struct hr_connection *connection)
+{
+    return connection->state == HR_CONNECTION_SERVING &&
+           (connection->tls != NULL ? hr_tls_state(connection->tls) == HR_TLS_HANDSHAKING
+                                    : connection->transport == HR_TRANSPORT_UNKNOWN);
+}
+
 /* True if a read may be a step of a handshake, and this turn has no time for it, or others are before it. */
 static bool must_wait(const struct hr_connection *connection)
 {
     const struct hr_connections *all = connection->all;
     bool is_late =
         all->handshakes_ns >= HR_HANDSHAKES_NS_MAX || (!connection->has_queued && !hr_link_is_alone(&all->handshakes));
-    return is_late && connection->state == HR_CONNECTION_SERVING &&
-           (connection->tls != NULL ? hr_tls_state(connection->tls) == HR_TLS_HANDSHAKING
-                                    : connection->transport == HR_TRANSPORT_UNKNOWN);
+    return is_late && hr_connection_may_handshake(connection);
 }
 
 /* Its bytes stay in the socket. A connection queues only once, so that under overload the handshakes that have begun
