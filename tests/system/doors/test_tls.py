@@ -26,6 +26,7 @@ def subject(node, door):
 def owner_of_check(nodes):
     """Starts the region. The owner forwards nothing, so its count of decisions shows how far it has got."""
     nodes[0].cluster.start()
+    nodes[0].cluster.await_rest()
     name = nodes[0].ask("check", **CHECK, peek=True, detail=True)["node"]
     return next(node for node in nodes if node.name == name)
 
