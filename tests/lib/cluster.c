@@ -161,6 +161,9 @@ static void post(struct cluster *cluster, uint32_t from, const struct hr_packet 
         cluster->is_deaf[to] || (cluster->loses_answers && packet->kind == HR_PEER_MESSAGE_ANSWER)) {
         return;
     }
+    if (cluster->loses_clocks && packet->kind == HR_PEER_MESSAGE_CLOCK) {
+        return;
+    }
     if (cluster->misses_requests[to] &&
         (packet->kind == HR_PEER_MESSAGE_CALL || packet->kind == HR_PEER_MESSAGE_HOLD)) {
         return;

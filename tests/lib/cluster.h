@@ -72,6 +72,7 @@ struct cluster {
     bool is_mute[CLUSTER_NODES_MAX], is_deaf[CLUSTER_NODES_MAX]; /* packets from, or to, a node are lost */
     bool is_cut[CLUSTER_NODES_MAX][CLUSTER_NODES_MAX];           /* by regions; packets in flight are lost too */
     bool loses_answers;                                          /* to forwarded calls */
+    bool loses_clocks;                                           /* the clock messages within a region */
     bool misses_requests[CLUSTER_NODES_MAX];                     /* calls and holds to a node are lost */
     bool is_link_cut[CLUSTER_NODES_MAX][CLUSTER_NODES_MAX];      /* from one node to another */
 

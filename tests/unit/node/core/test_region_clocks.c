@@ -135,6 +135,25 @@ static void nodes_that_restart_in_turn_keep_holding_a_step(void **state)
     close_world(world);
 }
 
+/* After a quick restart, a peer's heartbeat to the node's last run can arrive before any clock message. */
+static void a_node_that_hears_heartbeats_first_does_not_serve_by_its_own_clock(void **state)
+{
+    (void)state;
+    struct world *world = open_on_time();
+    const uint32_t node = US * NODES_EACH + 1;
+    set_clocks(world, US, DAYS(32));
+    stop_cleanly(world, node);
+    idle(world, 1000);
+    world->cluster.loses_clocks = true;
+    cluster_boot(&world->cluster, node);
+    idle(world, 2000);
+    world->cluster.loses_clocks = false;
+    idle(world, 2000);
+    must_go_by(world, US, 0);
+    assert_int_equal(hr_ownership_wait_state(hr_core_ownership(world->cluster.cores[node])).reason, HR_WAIT_NONE);
+    close_world(world);
+}
+
 #define CUSTOMERS 20
 
 /* Returns the units that all customers have got. */
@@ -253,6 +272,7 @@ int main(void)
         cmocka_unit_test(a_step_is_followed_once_half_of_the_others_show_it),
         cmocka_unit_test(a_region_that_is_cut_off_holds_a_step_until_it_hears_the_others),
         cmocka_unit_test(nodes_that_restart_in_turn_keep_holding_a_step),
+        cmocka_unit_test(a_node_that_hears_heartbeats_first_does_not_serve_by_its_own_clock),
         cmocka_unit_test(a_node_that_awaits_the_time_ends_no_strict_count),
         cmocka_unit_test(a_node_that_awaits_the_time_ends_no_forfeit),
         cmocka_unit_test(a_node_whose_steady_clock_jumps_returns_to_its_regions_time),
