@@ -22,6 +22,10 @@ add_test(NAME model/shadow_debt
 add_test(NAME model/dormant_quota
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
           --seed 3448099732 --episode 204)
+# A limit is lowered and then raised, and a bucket that has kept its first rate gets a peek.
+add_test(NAME model/raised_again
+  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
+          --seed 3621069190 --episode 176)
 
 # The policy language, through `headroom replay`. Without options it takes a new seed and a thousand episodes.
 add_test(NAME model/policy

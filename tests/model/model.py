@@ -222,9 +222,12 @@ class Bucket(Counter):
         self.rule, self.at = rule, now.steady
 
 
+def is_slower(rule, other):
+    return rule.rate * other.period_ns < other.rate * rule.period_ns
+
+
 def is_slowed(counter, rule, now):
-    return (isinstance(counter, Bucket) and counter.level(now) > 0 and
-            rule.rate * counter.rule.period_ns < counter.rule.rate * rule.period_ns)
+    return isinstance(counter, Bucket) and counter.level(now) > 0 and is_slower(rule, counter.rule)
 
 
 def at_kept_rate(wait_ms, rule, kept):
@@ -499,6 +502,10 @@ class Limit:
             counter.reshape(self.rule, now)
             return key, counter
         return key, self.counters.get(key) or COUNTERS[self.rule.algorithm](self.rule)
+
+    def awaits_higher_rate(self, key):
+        """True for a bucket that kept its rate, if the limit has since been raised above that."""
+        return key in self.lowered and is_slower(self.counters[key].rule, self.rule)
 
     def convert(self, key, now):
         counter = self.counters[key]

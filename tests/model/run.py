@@ -120,7 +120,14 @@ class Episode:
         decision = self.check(attributes, cost, peek, min(back_ns, self.steady))
         self.note(attributes, cost, decision)
         if not decision.allowed and self.rnd.random() < 0.25:
+            if peek and any(row.limit.awaits_higher_rate(row.key) for row in decision.rows):
+                self.confirm_peek(attributes, cost, decision)
             self.wait_and_retry(attributes, cost, decision.retry_ms)
+
+    def confirm_peek(self, attributes, cost, peeked):
+        """A peek gives the wait of a check, but only the check switches a bucket to the higher rate."""
+        if decision_line(self.check(attributes, cost)) != decision_line(peeked):
+            raise Broken("a denied peek differs from the check")
 
     def wait_and_retry(self, attributes, cost, retry_ms):
         """Nobody else comes: a millisecond too early is denied, then the same request is admitted."""
