@@ -210,13 +210,35 @@ static bool is_new_generation(const struct hr_usage_counter *counter, const stru
     return hr_usage_totals(counter->record, origin->region).generation != report->totals.generation;
 }
 
+/* How many of these late units fit without new debt. Those of a sliding window's current window take the place of
+ * units of its previous one, which would fade sooner. */
+static uint64_t make_room(struct hr_usage_counter *counter, uint64_t units, const struct hr_usage_report *report,
+                          const struct hr_usage_origin *origin)
+{
+    const struct hr_rule *rule = &counter->version->rule;
+    struct hr_sliding_window *window = &counter->cell->state.sliding_window;
+    const uint64_t room = hr_usage_excess(rule->capacity, counter->level);
+    if (!hr_algorithm_weighs_previous(rule->algorithm) || local_period(report, origin) < window->index) {
+        return hr_min(units, room);
+    }
+    const uint64_t fading = hr_usage_excess(counter->level, window->current);
+    const uint64_t fitting = hr_min(units, hr_usage_excess(rule->capacity, window->current));
+    if (fitting > room) {
+        const uint64_t displaced = fitting - room;
+        hr_assert(displaced <= fading);
+        window->previous = hr_u128_div(hr_u128_mul(window->previous, fading - displaced), fading).lo;
+        counter->level = hr_state_spent(&counter->cell->state, rule, counter->context);
+    }
+    return fitting;
+}
+
 /* How many of the units of reports that never arrived are booked now. They replace presumed units first.
  *
  *     undrained = the sender's own units - fresh; 0 for a log after a partition that outlasted its period
  *     counted   = missed in a bucket, where even drained units have used up refill; else min(missed, undrained)
- *     room      = capacity - level after a partition, which must cause no debt; unbounded otherwise, and for strikes
+ *     room      = that of make_room after a partition, which must cause no debt; else unbounded, also for strikes
  *     late      = min(counted - replaced presumed units, undrained, room) */
-static uint64_t late_units(const struct hr_usage_counter *counter, uint64_t missed, uint64_t fresh,
+static uint64_t late_units(struct hr_usage_counter *counter, uint64_t missed, uint64_t fresh,
                            const struct hr_usage_report *report, const struct hr_usage_origin *origin)
 {
     const struct hr_rule *rule = &counter->version->rule;
@@ -225,8 +247,8 @@ static uint64_t late_units(const struct hr_usage_counter *counter, uint64_t miss
     const uint64_t undrained = may_have_expired ? 0 : hr_usage_excess(report->own, fresh);
     const uint64_t counted = hr_algorithm_is_bucket(rule->algorithm) ? missed : hr_min(missed, undrained);
     const uint64_t unreplaced = replace_presumed(counter, counted, origin);
-    const uint64_t room = is_bounded ? hr_usage_excess(rule->capacity, counter->level) : UINT64_MAX;
-    return hr_min(hr_min(unreplaced, undrained), room);
+    const uint64_t late = hr_min(unreplaced, undrained);
+    return is_bounded ? make_room(counter, late, report, origin) : late;
 }
 
 /* Books by how much the sender's totals have grown.

@@ -159,6 +159,28 @@ static void healing_does_not_give_back_presumed_usage_that_has_expired(void **st
     }
 }
 
+static void healing_keeps_the_usage_of_a_current_window_rather_than_of_the_previous(void **state)
+{
+    (void)state;
+    start(window(HR_SLIDING_WINDOW, 100, SECONDS(100)));
+    world.limit.on_partition = HR_PARTITION_WHOLE;
+    reload();
+    assert_int_equal(take(A, 100), 100);
+    const int window_left_ms = (int)world.regions[A].decision.rows[0].reset_after_ms - 100000;
+    run_ms(window_left_ms + 30000);
+    cut();
+    assert_int_equal(take(A, 30), 30);
+    assert_int_equal(take(B, 30), 30);
+    run_ms(1000);
+    heal();
+    assert_remaining(0);
+    run_ms(2000); /* there is no debt */
+    assert_in_range(fixture_remaining(&world.regions[A], ANN, "l"), 1, 2);
+    run_ms(66000);
+    assert_remaining(39);
+    finish();
+}
+
 static void a_first_request_passes_in_a_partition_and_its_refund_is_whole(void **state)
 {
     (void)state;
@@ -533,6 +555,7 @@ int main(void)
         cmocka_unit_test(each_side_of_a_partition_gets_its_share_of_what_was_left),
         cmocka_unit_test(healing_replaces_presumed_usage_by_real_usage),
         cmocka_unit_test(healing_does_not_give_back_presumed_usage_that_has_expired),
+        cmocka_unit_test(healing_keeps_the_usage_of_a_current_window_rather_than_of_the_previous),
         cmocka_unit_test(a_first_request_passes_in_a_partition_and_its_refund_is_whole),
         cmocka_unit_test(with_whole_each_side_has_all_and_no_debt_afterwards),
         cmocka_unit_test(a_hand_over_neither_loses_nor_doubles),
