@@ -210,24 +210,36 @@ static bool is_new_generation(const struct hr_usage_counter *counter, const stru
     return hr_usage_totals(counter->record, origin->region).generation != report->totals.generation;
 }
 
-/* How many of these late units fit without new debt. Those of a sliding window's current window take the place of
- * units of its previous one, which would fade sooner. */
+/* Lowers a sliding window's level by exactly so many units, all from its previous window. */
+static void shrink_previous(struct hr_usage_counter *counter, uint64_t units)
+{
+    union hr_state *state = &counter->cell->state;
+    struct hr_sliding_window *window = &state->sliding_window;
+    const uint64_t fading = hr_usage_excess(counter->level, window->current);
+    hr_assert(units > 0 && units <= fading);
+    window->previous = hr_u128_div_ceil(hr_u128_mul(window->previous, fading - units), fading).lo;
+    counter->level -= units;
+    if (hr_state_spent(state, &counter->version->rule, counter->context) > counter->level) { /* by rounding up */
+        hr_subtract(&window->previous, 1);
+    }
+}
+
+/* How many of these late units fit without new debt. In a sliding window, those of the current window displace units of
+ * the previous one, which would fade sooner. Units from this side of a partition do not, as more is presumed for them.
+ */
 static uint64_t make_room(struct hr_usage_counter *counter, uint64_t units, const struct hr_usage_report *report,
                           const struct hr_usage_origin *origin)
 {
     const struct hr_rule *rule = &counter->version->rule;
-    struct hr_sliding_window *window = &counter->cell->state.sliding_window;
+    const struct hr_sliding_window *window = &counter->cell->state.sliding_window;
     const uint64_t room = hr_usage_excess(rule->capacity, counter->level);
-    if (!hr_algorithm_weighs_previous(rule->algorithm) || local_period(report, origin) < window->index) {
+    if (!hr_algorithm_weighs_previous(rule->algorithm) || local_period(report, origin) < window->index ||
+        is_same_side(counter, origin)) {
         return hr_min(units, room);
     }
-    const uint64_t fading = hr_usage_excess(counter->level, window->current);
     const uint64_t fitting = hr_min(units, hr_usage_excess(rule->capacity, window->current));
     if (fitting > room) {
-        const uint64_t displaced = fitting - room;
-        hr_assert(displaced <= fading);
-        window->previous = hr_u128_div(hr_u128_mul(window->previous, fading - displaced), fading).lo;
-        counter->level = hr_state_spent(&counter->cell->state, rule, counter->context);
+        shrink_previous(counter, fitting - room);
     }
     return fitting;
 }

@@ -162,23 +162,24 @@ static void healing_does_not_give_back_presumed_usage_that_has_expired(void **st
 static void healing_keeps_the_usage_of_a_current_window_rather_than_of_the_previous(void **state)
 {
     (void)state;
-    start(window(HR_SLIDING_WINDOW, 100, SECONDS(100)));
-    world.limit.on_partition = HR_PARTITION_WHOLE;
-    reload();
-    assert_int_equal(take(A, 100), 100);
-    const int window_left_ms = (int)world.regions[A].decision.rows[0].reset_after_ms - 100000;
-    run_ms(window_left_ms + 30000);
-    cut();
-    assert_int_equal(take(A, 30), 30);
-    assert_int_equal(take(B, 30), 30);
-    run_ms(1000);
-    heal();
-    assert_remaining(0);
-    run_ms(2000); /* there is no debt */
-    assert_in_range(fixture_remaining(&world.regions[A], ANN, "l"), 1, 2);
-    run_ms(66000);
-    assert_remaining(39);
-    finish();
+    for (uint64_t late = 1; late <= 30; late++) {
+        start(window(HR_SLIDING_WINDOW, 100, SECONDS(100)));
+        world.limit.on_partition = HR_PARTITION_WHOLE;
+        reload();
+        assert_int_equal(take(A, 100), 100);
+        const int window_left_ms = (int)world.regions[A].decision.rows[0].reset_after_ms - 100000;
+        run_ms(window_left_ms + 30000);
+        cut();
+        assert_int_equal(take(A, 30), 30);
+        assert_int_equal(take(B, late), late);
+        run_ms(700);
+        heal();
+        assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), 0);
+        assert_true(fixture_take(&world.regions[A], ANN, 0)); /* there is no debt */
+        run_ms(69100);
+        assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), 100 - 30 - late);
+        finish();
+    }
 }
 
 static void a_first_request_passes_in_a_partition_and_its_refund_is_whole(void **state)
