@@ -11,8 +11,12 @@ endforeach()
 set_tests_properties(region/caps region/clocks region/fallback region/memory region/retries region/returns
                      region/journal region/layout region/start region/strangers region/first_use region/idle
                      PROPERTIES PROCESSORS 1)
-# A node that another test starves may rightly mark figures that this one expects to be exact.
-set_tests_properties(region/accuracy PROPERTIES RUN_SERIAL ON)
+add_test(NAME region/usage_starved
+         COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_usage_faults.py"
+                 "$<TARGET_FILE_DIR:headroomd>" Starved)
+set_tests_properties(region/usage_starved PROPERTIES LABELS region TIMEOUT 600)
+# A node that another test starves may rightly mark figures that these expect to be exact.
+set_tests_properties(region/accuracy region/usage_starved PROPERTIES RUN_SERIAL ON)
 # The slowest start first, so that a parallel run does not end on one of them.
 set_tests_properties(region/caps region/changes region/usage_faults PROPERTIES COST 100)
 headroom_label(slow region/journal region/memory region/strangers)

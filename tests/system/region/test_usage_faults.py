@@ -1,6 +1,7 @@
 """Usage after faults, on real processes: a figure without `estimate` equals what callers were told.
 
-The tests mostly wait, so without a test's name they run side by side, each in a process of its own."""
+The tests mostly wait, so without a test's name they run side by side, each in a process of its own.
+`Starved` runs only by name."""
 import collections
 import concurrent.futures
 import contextlib
@@ -321,6 +322,9 @@ class Network(Usage):
 
 
 class Starved(Usage):
+    """Needs the machine to itself. If a node gets no processor between its pauses, they add up to a failover, which
+    rightly marks every figure."""
+
     @staticmethod
     def starve(node, pauses):
         for seconds in pauses:
@@ -343,6 +347,7 @@ class Starved(Usage):
                     self.assertTrue(answer["charged"])
                     self.ledger.update({("tokens", name): 7, ("budget", name): 7})
         self.await_healing()
+        self.assertNotIn("failover", self.causes())
         cluster.until("few figures are marked", lambda: len(self.marked(nodes[0])) < 0.1 * len(self.ledger), HEAL_S_MAX)
         self.assert_as_told({key: figure for key, figure in self.figures(nodes[0]).items() if not figure.is_estimate})
 
@@ -557,7 +562,7 @@ def run_side_by_side():
         return subprocess.run([sys.executable, "-B", *sys.argv, name], stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True, check=False)
 
-    names = [f"{group.__name__}.{name}" for group in (Network, Reserved, Marks, Starved, Settling)
+    names = [f"{group.__name__}.{name}" for group in (Network, Reserved, Marks, Settling)
              for name in unittest.defaultTestLoader.getTestCaseNames(group)]
     with concurrent.futures.ThreadPoolExecutor(SIDE_BY_SIDE) as threads:
         results = list(threads.map(run, names))
