@@ -82,12 +82,11 @@ struct hr_worker {
     uv_async_t wake;
 };
 
-/* True if this worker's step affects the others. The first worker runs the region's protocols for all. It may also be
- * reading any worker's final batches for the standbys. */
+/* True if this worker's step affects the others. The first worker does the node-wide work for all, which a standalone
+ * node has too. Any worker's final batches touch that state. */
 static inline bool hr_worker_affects_others(const struct hr_worker *worker)
 {
-    return worker->config.pool != NULL && worker->config.has_peers &&
-           (worker->config.number == 0 || worker->phase >= HR_WORKER_SAVING);
+    return worker->config.pool != NULL && (worker->config.number == 0 || worker->phase >= HR_WORKER_SAVING);
 }
 
 /* Pauses the others if hr_worker_affects_others. Returns the current time, because they may have run meanwhile. */
