@@ -105,7 +105,7 @@ static void convert_uncached(struct hr_cap_keeper *keeper, struct hr_allocation 
 static bool take_part(void *context, struct hr_id128 id, const struct hr_cap *cap, uint64_t part)
 {
     struct hr_cap_keeper *keeper = context;
-    struct hr_allocation uncached = {.id = id, .number = cap->number, .kind = cap->kind};
+    struct hr_allocation uncached = {.id = id, .number = cap->number, .kind = (uint8_t)cap->kind};
     struct hr_allocation *allocation =
         hr_limiter_find_allocation(hr_cap_limiter_of(keeper, hr_partition_of(id)), id, cap->number);
     const bool is_promoted = allocation != NULL && hr_allocation_is_promoted(allocation);
