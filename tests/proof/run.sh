@@ -32,6 +32,7 @@ done
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 export WHY3CONFIG="$PWD/tests/proof/why3.conf"
+prelude=$PWD/tests/proof/prelude.h
 
 # list_functions FILE: the functions that FILE defines, one a line.
 list_functions() {
@@ -44,7 +45,7 @@ prove() {
     shift
     proved=0
     total=0
-    frama-c -cpp-extra-args="-I$PWD" -wp -wp-rte -wp-fct "$(echo "$@" | tr ' ' ,)" \
+    frama-c -c11 -cpp-extra-args="-I$PWD -include $prelude" -wp -wp-rte -wp-fct "$(echo "$@" | tr ' ' ,)" \
         -wp-prover z3,cvc4,z3-tangents -wp-timeout 5 -wp-par "$(nproc)" "$file" >"$scratch/log" 2>&1 || return 1
     proved=$(sed -nE 's|^\[wp\] Proved goals: +([0-9]+) / [0-9]+$|\1|p' "$scratch/log")
     total=$(sed -nE 's|^\[wp\] Proved goals: +[0-9]+ / ([0-9]+)$|\1|p' "$scratch/log")
