@@ -40,7 +40,7 @@ struct sample {
     struct hr_label_counts *labels; /* the node's; only until the survey ends */
 };
 
-/* --- the node as a whole; the first worker is paused --- */
+/* --- the node as a whole; all workers are paused --- */
 
 static bool name_limits(struct sample *sample, const struct hr_limit_set *set)
 {
@@ -263,20 +263,7 @@ static void add_worker(struct sample *sample, const struct hr_control *control, 
     }
 }
 
-static bool read_worker(struct sample *sample, const struct hr_control *control, uint32_t worker)
-{
-    struct hr_now now = hr_clock_now(control->clock);
-    if (worker == 0) {
-        if (!name_limits(sample, hr_catalog_set(control->catalog))) {
-            return false;
-        }
-        read_node(sample, control, now);
-    }
-    add_worker(sample, control, worker, now);
-    return true;
-}
-
-/* After all workers have been read, while the first is paused again. */
+/* After all workers have been read, while they are paused again. */
 static void read_problems(struct sample *sample, const struct hr_control *control)
 {
     const struct hr_worker_sums sums = {.store_lag_ns = (hr_ns)sample->source.store.lag_ns,
@@ -304,28 +291,52 @@ static bool write_labels(struct sample *sample, hr_ns now)
     return true;
 }
 
+static void pause_workers(const struct hr_control *control, uint32_t first, uint32_t count)
+{
+    for (uint32_t i = 0; control->pool != NULL && i < count; i++) {
+        hr_worker_pool_pause_one(control->pool, first + i);
+    }
+}
+
+static void resume_workers(const struct hr_control *control, uint32_t first, uint32_t count)
+{
+    for (uint32_t i = 0; control->pool != NULL && i < count; i++) {
+        hr_worker_pool_resume_one(control->pool, first + i);
+    }
+}
+
+/* The node's figures and problems include sums over its workers, such as their journals. False: no memory. */
+static bool survey(struct sample *sample, const struct hr_control *control)
+{
+    const hr_ns now = hr_clock_now(control->clock).steady;
+    pause_workers(control, 0, control->worker_count);
+    const bool has_names = name_limits(sample, hr_catalog_set(control->catalog));
+    if (has_names) {
+        read_node(sample, control, hr_clock_now(control->clock));
+    }
+    resume_workers(control, 0, control->worker_count);
+    if (!has_names) {
+        return false;
+    }
+    for (uint32_t i = 0; i < control->worker_count; i++) {
+        pause_workers(control, i, 1);
+        add_worker(sample, control, i, hr_clock_now(control->clock));
+        resume_workers(control, i, 1);
+    }
+    pause_workers(control, 0, control->worker_count);
+    read_problems(sample, control);
+    resume_workers(control, 0, control->worker_count);
+    return write_labels(sample, now);
+}
+
 /* With several workers, this one has left its core when it returns. False: no memory. */
 static bool take_sample(struct sample *sample, const struct hr_control *control, uint32_t self)
 {
-    hr_ns now = hr_clock_now(control->clock).steady;
     if (control->pool == NULL) {
-        if (!read_worker(sample, control, 0)) {
-            return false;
-        }
-        read_problems(sample, control);
-        return write_labels(sample, now);
+        return survey(sample, control);
     }
-    bool is_whole = true;
     hr_worker_pool_begin_survey(control->pool, self);
-    for (uint32_t i = 0; i < control->worker_count && is_whole; i++) {
-        hr_worker_pool_pause_one(control->pool, i);
-        is_whole = read_worker(sample, control, i);
-        hr_worker_pool_resume_one(control->pool, i);
-    }
-    hr_worker_pool_pause_one(control->pool, 0);
-    read_problems(sample, control);
-    hr_worker_pool_resume_one(control->pool, 0);
-    is_whole = is_whole && write_labels(sample, now);
+    const bool is_whole = survey(sample, control);
     hr_worker_pool_end_survey(control->pool);
     return is_whole;
 }

@@ -30,8 +30,8 @@ class World:
             for node in region.nodes:
                 self.write(node)
 
-    def write(self, node, weights=None):
-        node.write()
+    def write(self, node, weights=None, **changes):
+        node.write(**changes)
         weights = weights or {}
         entries = ", ".join(f"{name}: {{weight: {weights.get(name, 1)}}}" for name in self.names)
         with open(node.file, "a", encoding="utf-8") as file:

@@ -5,10 +5,12 @@ the others stand still; built with the thread sanitizer, this finds what does no
 
 Exit status: 0 the quota held, and every node ended as one that has nothing to report."""
 import argparse
+import concurrent.futures
 import os
 import sys
 import tempfile
 import time
+import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
 import cluster  # noqa: E402  its folder is known only now
@@ -21,6 +23,7 @@ LIMITS = f"""limits:
   - {{name: units, key: [api_key], algorithm: quota, quota: {QUOTA}/day, scope: global, on_unavailable: deny}}
   - {{name: pace, key: [api_key], algorithm: token_bucket, rate: 100000/s, durability: reserved}}
   - {{name: user, key: [user], algorithm: token_bucket, rate: 1000/s}}
+  - {{name: visits, key: [user], quota: 1M/day, scope: global, cap: loose}}
 """
 
 
@@ -40,6 +43,15 @@ def spend(world, seconds):
     return admitted
 
 
+def scrape(nodes, seconds):
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        for node in nodes:
+            with urllib.request.urlopen(f"http://{node.host}:{node.http_port}/metrics", timeout=20) as answer:
+                assert b"headroom_" in answer.read()
+        time.sleep(0.2)
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("build")
@@ -47,11 +59,16 @@ def main():
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
         with regions.World(options.build, folder, LIMITS, names=("eu", "us"), workers=2, deadline="5s") as world:
+            nodes = [node for region in world.regions.values() for node in region.nodes]
+            for node in nodes:
+                world.write(node, http=True)
             world.start()
-            admitted = spend(world, options.seconds)
-            for region in world.regions.values():
-                for node in region.nodes:
-                    node.stop()
+            with concurrent.futures.ThreadPoolExecutor() as threads:
+                scraper = threads.submit(scrape, nodes, options.seconds)
+                admitted = spend(world, options.seconds)
+                scraper.result()
+            for node in nodes:
+                node.stop()
     print(f"of each key {min(admitted)} to {max(admitted)} units were admitted, of {QUOTA}")
     return 0 if 0 < max(admitted) <= QUOTA else 1
 
