@@ -88,6 +88,10 @@ const struct hr_arrival *hr_planted_damage(const struct hr_arrival *arrival, str
         struct hr_saved_quota saved = hr_saved_quota_unpack(counter);
         saved.period = period_before((enum hr_calendar_unit)saved.unit, saved.period);
         hr_saved_quota_pack(saved, counter);
+    } else if (counter->algorithm == HR_SLIDING_WINDOW) { /* hr_window_restored forgives a wrong age up to a period */
+        struct hr_saved_sliding_window saved = hr_saved_sliding_window_unpack(counter);
+        saved.index = hr_max(saved.index - 1, INT64_C(0));
+        hr_saved_sliding_window_pack(saved, counter);
     } else {
         buffer->arrival.age = hr_age_measured(hr_age_ns(arrival->age) + (hr_ns)counter->period_ns);
     }
