@@ -79,7 +79,7 @@ static bool spend(struct hr_client *client, uint32_t key)
     params.present |= HR_PARAM_BIT(HR_PARAM_COST);
     params.cost = BURST;
 
-    struct hr_unpacker result;
+    struct hr_unpacker result = {0};
     struct hr_response_decision decision;
     return hr_client_call(client, HR_METHOD_CHECK, &params, &result.left) == HR_CLIENT_ANSWERED &&
            hr_unpack_decision(&result, &decision) == HR_OK && !decision.degraded && decision.row_count == 1 &&

@@ -237,7 +237,7 @@ static void report(const struct pass *pass, const struct input *input, bool recl
 
 static int check_origin(const struct hr_backup_session *session, struct hr_span file, const char *path)
 {
-    struct hr_backup_record first;
+    struct hr_backup_record first = {0};
     struct hr_backup_origin theirs, ours;
     struct hr_problem problem;
     (void)hr_backup_file_next(file, &(size_t){0}, &first); /* both records have been checked */

@@ -25,8 +25,8 @@ static const struct hr_help help = {
 
 static enum hr_err print_row(struct hr_span incident)
 {
-    char start[HR_INSTANT_TEXT_BYTES], length[HR_WAIT_TEXT_BYTES], cause[32], accuracy[16];
-    char region[HR_NODE_NAME_BYTES_MAX + 1], node[HR_NODE_NAME_BYTES_MAX + 1] = "-";
+    char start[HR_INSTANT_TEXT_BYTES], length[HR_WAIT_TEXT_BYTES], cause[32] = "", accuracy[16] = "";
+    char region[HR_NODE_NAME_BYTES_MAX + 1] = "", node[HR_NODE_NAME_BYTES_MAX + 1] = "-";
     uint64_t start_ms = 0, length_ms = 0, count = 1;
     bool is_ongoing = false;
     const struct hr_map_field fields[] = {

@@ -170,7 +170,8 @@ static void copy_file(struct hr_init_writer *w, const char *source, const char *
     }
     FILE *out = hr_init_writer_create(w, name, mode);
     while (out != NULL && ferror(out) == 0 && ferror(in) == 0 && feof(in) == 0) {
-        (void)fwrite(piece, 1, fread(piece, 1, sizeof(piece), in), out);
+        const size_t bytes = fread(piece, 1, sizeof(piece), in);
+        (void)fwrite(piece, 1, bytes, out);
     }
     if (ferror(in) != 0) {
         hr_init_writer_fail(w, "cannot read the file", source);

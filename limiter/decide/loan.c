@@ -146,9 +146,11 @@ HR_APART void hr_loan_update_overdraft(struct hr_limiter *limiter, const struct 
     if (is_late && hr_u128_le(before, hr_bucket_length(bucket, burst - burst / 8))) {
         after = hr_u128_max(before, hr_u128_min(after, lendable(bucket)));
     }
-    (void)hr_auxiliary_store(bucket, OVERDRAFT_MASK,
-                             hr_u128_le(level, after) ? (struct hr_u128){0}
-                                                      : hr_u128_add(after, overdraft_max(bucket)));
+    struct hr_u128 stored = {0};
+    if (!hr_u128_le(level, after)) {
+        stored = hr_u128_add(after, overdraft_max(bucket));
+    }
+    (void)hr_auxiliary_store(bucket, OVERDRAFT_MASK, stored);
 }
 
 void hr_loan_refund(struct hr_limiter *limiter, struct hr_id128 counter, uint64_t cost)

@@ -208,8 +208,10 @@ HR_APART static void add_segment(struct hr_staged *staged, const struct hr_polic
     const struct hr_span *given = request->purpose >= HR_FOR_RESET
                                       ? value_among(request->attributes, request->attribute_count, declared->name)
                                       : NULL;
-    const bool ignores_written = staged->live != NULL && staged->live->ignores_written_paths;
-    const struct hr_written_paths written = ignores_written ? (struct hr_written_paths){0} : request->written;
+    struct hr_written_paths written = request->written;
+    if (staged->live != NULL && staged->live->ignores_written_paths) {
+        written = (struct hr_written_paths){0};
+    }
     struct hr_span value;
     if (!hr_path_key_of(declared, request, written, buffer, &value)) {
         if (given == NULL) {

@@ -102,7 +102,10 @@ struct hr_wall hr_core_wall(const struct hr_core *core, struct hr_now now)
 
 struct hr_wall hr_core_expiry_time(const struct hr_core *core, struct hr_now now)
 {
-    return hr_limiter_awaits_wall(core->limiter) ? (struct hr_wall){0} : hr_core_wall(core, now);
+    if (hr_limiter_awaits_wall(core->limiter)) {
+        return (struct hr_wall){0};
+    }
+    return hr_core_wall(core, now);
 }
 
 struct hr_live *hr_core_live(struct hr_core *core)

@@ -32,7 +32,8 @@ void hr_text_print_json(FILE *out, struct hr_span text)
     char piece[256];
     (void)fputc('"', out);
     while (text.bytes > 0) {
-        (void)fwrite(piece, 1, hr_json_escape(&text, piece, sizeof(piece)), out);
+        const size_t bytes = hr_json_escape(&text, piece, sizeof(piece));
+        (void)fwrite(piece, 1, bytes, out);
     }
     (void)fputc('"', out);
 }

@@ -39,7 +39,10 @@ static uint8_t choose_hub(const struct hr_view *view, hr_ns now)
 /* The hub's clock, set a little ahead so that a corrected estimate of it cannot make a round repeat. */
 static hr_ns hub_time(const struct hr_hub *hub, hr_ns now)
 {
-    const struct hr_heard clock = hub->slot == HR_PEER_NONE ? (struct hr_heard){0} : hub->view->peers[hub->slot].clock;
+    struct hr_heard clock = {0};
+    if (hub->slot != HR_PEER_NONE) {
+        clock = hub->view->peers[hub->slot].clock;
+    }
     return now - clock.at + clock.stamp + COLLECT_NS / 2;
 }
 

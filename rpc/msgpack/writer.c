@@ -22,7 +22,7 @@ static void write_head(struct hr_container *container, head_packer *pack_head)
         if (head.wanted > container->head_bytes) {
             memmove(at + head.wanted, at + container->head_bytes, entry_bytes);
         }
-        memcpy(at, bytes, head.wanted);
+        memcpy(at, head.at, head.wanted);
     }
     container->head_bytes = head.wanted;
 }

@@ -102,9 +102,11 @@ static struct hr_span labels_of(const struct hr_envoy_node *node, const struct h
     struct labels labels = {.out = {.at = room, .room = LABELS_BYTES_MAX}};
     uint32_t count = hr_envoy_node_path(node, path);
     for (uint32_t i = 0; i < count; i++) {
-        bool is_detailed =
-            i > 0 && descriptor != NULL && !path[i]->is_shared && (node->is_detailed || path[i]->has_value_in_metric);
-        struct hr_span value = is_detailed ? descriptor->entries[i - 1].value : path[i]->value;
+        const bool is_detailed = i > 0 && !path[i]->is_shared && (node->is_detailed || path[i]->has_value_in_metric);
+        struct hr_span value = path[i]->value;
+        if (descriptor != NULL && is_detailed) {
+            value = descriptor->entries[i - 1].value;
+        }
         labels.hides_dots = hides_dots && i > 0;
         begin_label(&labels);
         put_text(&labels, path[i]->key);

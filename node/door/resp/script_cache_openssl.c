@@ -17,7 +17,7 @@ struct hr_script_name hr_script_name_of(struct hr_span text)
 {
     static const char digits[] = "0123456789abcdef";
     uint8_t digest[SHA_DIGEST_LENGTH] = {0};
-    struct hr_script_name name;
+    struct hr_script_name name = {0};
     (void)SHA1((const uint8_t *)text.at, text.bytes, digest);
     for (size_t i = 0; i < sizeof(digest); i++) {
         name.hex[2 * i] = digits[digest[i] >> 4];

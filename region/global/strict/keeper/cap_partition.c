@@ -39,13 +39,13 @@ static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, uint32_
     const struct hr_succession *succession = hr_ownership_succession(keeper->config.ownership, partition);
     bool has_past = old->log != 0 && keeper->past.origin != HR_CAP_ORIGIN_UNKNOWN;
     bool is_founded = !has_past && hr_ownership_counts(keeper->config.ownership, keeper->now.steady).version == 1;
+    const struct hr_predecessors none = {{0}};
     return (struct hr_cap_mark){
         .log = hr_cap_next_log(keeper),
         .is_origin_pending = is_founded && keeper->past.origin != HR_CAP_ORIGIN_OLD,
         .is_founded = is_founded,
         .lost_at_ns = hr_max(1, hr_cap_wall(keeper).ns),
-        .awaited =
-            hr_cap_partition_has_held(keeper, partition) ? (struct hr_predecessors){{0}} : succession->predecessors,
+        .awaited = hr_cap_partition_has_held(keeper, partition) ? none : succession->predecessors,
         .logged_since = keeper->now.steady,
     };
 }
