@@ -245,8 +245,9 @@ void hr_clocks_send(struct hr_clocks *clocks, struct hr_now now)
             clock->send_at = hr_next_beat(now.steady, HR_CLOCK_TOLD_NS);
             clock->told_ns = own_ahead_ns(now);
             message.has_common = clocks->discovery->has_served && hr_view_level(view, peer) >= HR_LEVEL_COMMON_WALL;
-            hr_hub_send(clocks->hub, peer, HR_PEER_MESSAGE_CLOCK,
-                        (struct hr_span){(const char *)body, hr_clock_message_encode(&message, body)}, now.steady);
+            const size_t bytes = hr_clock_message_encode(&message, body);
+            hr_hub_send(clocks->hub, peer, HR_PEER_MESSAGE_CLOCK, (struct hr_span){(const char *)body, bytes},
+                        now.steady);
         }
     }
     if (clocks->discovery->has_served) {

@@ -34,7 +34,7 @@ static bool has_text(struct hr_file_bytes file, struct hr_span text)
  * it does not load. */
 static struct hr_limits_file *parse_copy(struct hr_file_bytes copy, const char *path, bool is_whole)
 {
-    struct hr_problem ignored;
+    struct hr_problem ignored = {0};
     struct hr_limits_file *file = NULL;
     if (copy.at != NULL) {
         file = (is_whole ? hr_limits_file_parse : hr_limits_file_parse_alone)((struct hr_span){copy.at, copy.bytes},
