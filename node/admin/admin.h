@@ -105,7 +105,7 @@ void hr_members_api_forget(struct hr_control *control, const struct hr_params *p
 void hr_admin_answer(struct hr_control *control, const struct hr_call *call, struct hr_now now, struct hr_packer *out);
 
 /* --- pages.c ---
- * Pages for operators: the probes, /metrics and the dashboard's data. Only the last pauses the workers together.
+ * Pages for operators: the probes, /metrics and the dashboard's data. The last two pause the workers together.
  * Thread: any worker's. Memory: the buffer. */
 
 /* On the thread of that worker, whose buffer it is. False: there is no such page. */

@@ -79,7 +79,7 @@ bool hr_worker_pool_rest(struct hr_worker_pool *pool, uint32_t number);
 void hr_worker_pool_stop(struct hr_worker_pool *pool, uint32_t number);
 void hr_worker_pool_go(struct hr_worker_pool *pool, uint32_t number);
 
-/* A survey pauses and reads one worker at a time while the others continue. It excludes hr_worker_pool_stop. The
+/* A survey pauses the workers that it reads, while the others continue. It excludes hr_worker_pool_stop. The
  * surveying worker leaves its core, and must enter it again. */
 void hr_worker_pool_begin_survey(struct hr_worker_pool *pool, uint32_t number);
 void hr_worker_pool_pause_one(struct hr_worker_pool *pool, uint32_t host);

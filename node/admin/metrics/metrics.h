@@ -8,7 +8,7 @@
 
 /* --- metrics_cluster.c ---
  * What the metrics say about the cluster: members, other regions, and partitions.
- * Thread: any, while the first worker is paused. Memory: the caller's, zero-filled. */
+ * Thread: any, while all workers are paused. Memory: the caller's, zero-filled. */
 
 /* How many members are in each state, in the order of the states. A node that is alone is one that is alive. */
 void hr_metrics_read_members(const struct hr_control *control, struct hr_metrics_tally tallies[HR_MEMBER_LEFT + 1]);

@@ -153,9 +153,6 @@ static void read_node(struct sample *sample, const struct hr_control *control, s
         source->clock_off_s = hr_clock_off_s(hr_ownership_clock_doubt(ownership));
         source->region_clocks = read_region_clocks(ownership, now.steady, sample->region_clocks);
     }
-    if (control->doors.shared[HR_DOOR_GRPC] != NULL) {
-        sample->envoy_text = hr_envoy_metrics(control->doors.shared[HR_DOOR_GRPC]);
-    }
     if (control->audit_writer != NULL) {
         const struct hr_writer_counts entries = hr_writer_counts(control->audit_writer);
         source->audit_written = entries.written;
@@ -326,6 +323,9 @@ static bool survey(struct sample *sample, const struct hr_control *control)
     pause_workers(control, 0, control->worker_count);
     read_problems(sample, control);
     resume_workers(control, 0, control->worker_count);
+    if (control->doors.shared[HR_DOOR_GRPC] != NULL) {
+        sample->envoy_text = hr_envoy_metrics(control->doors.shared[HR_DOOR_GRPC]);
+    }
     return write_labels(sample, now);
 }
 

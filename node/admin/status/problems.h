@@ -1,7 +1,7 @@
 /* Problems: what is wrong with a node or its cluster, and what to do about it, for `status` and the metrics. Each is a
  * state that holds now, and goes away with its cause.
  *
- * Thread: any, while the first worker is paused. Memory: the caller's. */
+ * Thread: any, while all workers are paused. Memory: the caller's. */
 #ifndef HR_NODE_ADMIN_STATUS_PROBLEMS_H
 #define HR_NODE_ADMIN_STATUS_PROBLEMS_H
 
@@ -69,7 +69,7 @@ struct hr_problems {
     } all[HR_PROBLEMS_MAX]; /* in the order of the kinds */
 };
 
-/* What the checks need of all workers. A scrape adds it up without pausing them together. */
+/* What the checks need of all workers. A scrape adds it up one worker at a time. */
 struct hr_worker_sums {
     hr_ns store_lag_ns; /* the age of the oldest change that waits for the store */
     struct hr_memory_shortage memory;
