@@ -71,7 +71,8 @@ bool hr_sim_limits_overrule(struct hr_sim *sim, struct hr_sim_member *member, en
     for (uint32_t i = 0; i < file->limit_count; i++) {
         const struct hr_limit *limit = &file->limits[i];
         enum hr_edit wanted = hr_edit_changes(edit, limit) ? edit : HR_EDIT_NONE;
-        struct hr_packer packed = {packed_bytes, sizeof(packed_bytes), 0}, json = {json_bytes, sizeof(json_bytes), 0};
+        struct hr_packer packed = {.at = packed_bytes, .room = sizeof(packed_bytes)};
+        struct hr_packer json = {.at = json_bytes, .room = sizeof(json_bytes)};
         if (change_of(member, limit->name) == wanted) {
             continue;
         }
