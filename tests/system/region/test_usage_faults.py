@@ -346,6 +346,8 @@ class Starved(Usage):
                 for name, answer in zip(names, pool.ask_all([(0, "charge", call(name, 7)) for name in names])):
                     self.assertTrue(answer["charged"])
                     self.ledger.update({("tokens", name): 7, ("budget", name): 7})
+            for starver in starvers:
+                starver.result()
         self.await_healing()
         self.assertNotIn("failover", self.causes())
         cluster.until("few figures are marked", lambda: len(self.marked(nodes[0])) < 0.1 * len(self.ledger), HEAL_S_MAX)
@@ -368,6 +370,8 @@ class Starved(Usage):
                             for i in range(len(self.ledger), len(self.ledger) + 150)]
                 admitted += self.note_checks(requests, pool.ask_all([(i % 3, "check", one)
                                                                      for i, one in enumerate(requests)]))
+            for starver in starvers:
+                starver.result()
         self.assertTrue(0 < admitted < len(self.ledger))
         self.await_healing()
         cluster.until("most figures are exact", lambda: len(self.marked(nodes[0])) < len(self.ledger) / 2, HEAL_S_MAX)
