@@ -34,7 +34,8 @@ struct charges {
 struct domain {
     struct hr_model *models; /* of each counter */
     struct charges charges;
-    hr_ns crashed_at; /* the steady time of its last crash or start after one; NEVER */
+    hr_ns stored_until; /* the store has all changes from before this steady time */
+    hr_ns crashed_at;   /* the steady time of its last crash or start after one; NEVER */
     hr_ns stepped_at;
     int64_t latest_wall_ns; /* at any of those; NEVER: there were none */
 };
@@ -181,6 +182,7 @@ static enum hr_err remember(struct charges *charges, const struct charge *charge
 void hr_checker_durable(struct hr_checker *checker, uint32_t domain, hr_ns until)
 {
     struct charges *charges = &checker->domains[domain].charges;
+    checker->domains[domain].stored_until = until;
     while (charges->count > 0 && charges->ring[charges->first].at < until) {
         charges->first = (charges->first + 1) & (charges->room - 1);
         charges->count--;
@@ -221,6 +223,9 @@ void hr_checker_crash(struct hr_checker *checker, uint32_t index, struct hr_now 
             hr_model_deinit(&domain->models[i], &limit_of(checker, i)->rule);
         } else {
             advance(domain, &domain->models[i], &limit_of(checker, i)->rule, now);
+        }
+        if (limit_of(checker, i)->durability == HR_RESERVED) {
+            hr_model_may_reopen(&domain->models[i], &limit_of(checker, i)->rule, domain->stored_until, now);
         }
     }
     forgive_all(checker, domain);

@@ -218,6 +218,13 @@ void hr_model_may_owe(struct hr_model *model, const struct hr_rule *rule, uint64
     }
 }
 
+void hr_model_may_reopen(struct hr_model *model, const struct hr_rule *rule, hr_ns since, struct hr_now now)
+{
+    if (form_of(rule) == FIRST_USE && model->first_use.end - (hr_ns)rule->period_ns >= since) {
+        make_vague(model, rule, now.steady);
+    }
+}
+
 bool hr_model_is_settled(const struct hr_model *model, const struct hr_rule *rule, struct hr_now now)
 {
     switch (form_of(rule)) {

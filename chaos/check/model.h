@@ -72,6 +72,10 @@ void hr_model_doubt(struct hr_model *model, const struct hr_rule *rule, struct h
 /* A bucket may have been charged so many units more, also beyond its capacity. No-op for other rules. */
 void hr_model_may_owe(struct hr_model *model, const struct hr_rule *rule, uint64_t units);
 
+/* A first-use window that was opened at `since` or later may be opened again with its units, and so end later. No-op
+ * for other rules. */
+void hr_model_may_reopen(struct hr_model *model, const struct hr_rule *rule, hr_ns since, struct hr_now now);
+
 /* True if no doubt is left. */
 bool hr_model_is_settled(const struct hr_model *model, const struct hr_rule *rule, struct hr_now now);
 

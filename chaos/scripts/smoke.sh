@@ -649,6 +649,9 @@ done
 # Late charges open windows from behind a congested link.
 "$chaos" sim --seed 1021 --regions 1 --nodes 3 --workers 3 --workload mixed --rps 300 --lasts 120s --layout spread \
     --limits chaos/defects/first-use.yaml
+# The node crashes before a reserved window's start is stored, so its preallocated units open one at the restart.
+"$chaos" sim --seed 172888535618409 --regions 1 --nodes 1 --workers 2 --workload mixed --rps 300 --lasts 120s \
+    --limits chaos/defects/first-use.yaml
 # A refund waits in a journal while the only copy of its counter is lost, and then lowers the new count.
 printf '%s\n' "2770 2487 cut eu-2 eu-3" "5957 14043 cut-one-way eu-2 eu" "8390 11610 stop eu-1" \
     "9736 346 cut-one-way eu-3 all" "10173 9827 stop eu" "10380 5977 limits-missing eu-3" >"$folder/schedule"
