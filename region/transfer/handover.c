@@ -112,26 +112,35 @@ void hr_handover_receive(struct hr_handover *handover, const struct hr_peer *pee
 
 /* --- sending --- */
 
+static void pump_batches(struct hr_handover *handover, const struct hr_peer *peer, hr_ns now)
+{
+    const uint32_t worker_count = handover->hand.holdings->worker_count;
+    for (uint32_t n = 0; n < worker_count; n++) {
+        const uint32_t worker = (handover->replication.first_worker + n) % worker_count;
+        if (handover->replication.lent[worker].batch != NULL &&
+            hr_replication_pump(&handover->replication, peer, worker)) {
+            handover->migration.resume_at = now;
+        }
+    }
+}
+
+/* Merges go before transfers. If those kept a stream full, recovery would give up, and its counters be overwritten. */
 void hr_handover_pump(struct hr_handover *handover, struct hr_now now)
 {
     const struct hr_view *view = handover->hand.view;
-    const uint32_t worker_count = handover->hand.holdings->worker_count;
+    const uint32_t peer_count = view->self != HR_NODE_NONE ? view->peer_count : 0;
     handover->migration.resume_at = INT64_MAX;
-    for (uint32_t i = 0; i < view->peer_count && view->self != HR_NODE_NONE; i++) {
-        const struct hr_peer *peer = &view->peers[i];
-        if (peer->node == HR_NODE_NONE) {
-            continue;
+    for (uint32_t i = 0; i < peer_count; i++) {
+        if (view->peers[i].node != HR_NODE_NONE) {
+            pump_batches(handover, &view->peers[i], now.steady);
         }
-        for (uint32_t n = 0; n < worker_count; n++) {
-            const uint32_t worker = (handover->replication.first_worker + n) % worker_count;
-            if (handover->replication.lent[worker].batch != NULL &&
-                hr_replication_pump(&handover->replication, peer, worker)) {
-                handover->migration.resume_at = now.steady;
-            }
-        }
-        hr_migration_pump(&handover->migration, peer, now);
     }
     hr_recovery_pump(&handover->recovery, now);
+    for (uint32_t i = 0; i < peer_count; i++) {
+        if (view->peers[i].node != HR_NODE_NONE) {
+            hr_migration_pump(&handover->migration, &view->peers[i], now);
+        }
+    }
     hr_replication_release_batches(&handover->replication);
 }
 

@@ -21,11 +21,13 @@
 
 static const char names[NODES][HR_SIM_PLACE_BYTES_MAX] = {"eu-1", "eu-2", "eu-3"};
 
-struct node {
+struct faulty_node {
     struct hr_sim_node sim;
     struct hr_sim_disk disk;
     bool is_paused;
-    uint32_t drops[NODES]; /* kinds of messages that do not reach that node */
+    uint32_t drops[NODES];      /* kinds of messages that do not reach that node */
+    hr_ns stream_gap_ns[NODES]; /* after a packet of the stream to that node, others are lost for so long */
+    hr_ns streamed_at[NODES];
     struct hr_sim_memory inbox[PACKETS_MAX];
     uint32_t inbox_count;
 };
@@ -34,7 +36,7 @@ static struct {
     const char *limits_text;
     struct hr_limits_file *limits;
     struct hr_key_space *keys;
-    struct node nodes[NODES];
+    struct faulty_node nodes[NODES];
     struct hr_now now;
     struct hr_rng rng;
     uint32_t workers, loss_percent;
@@ -76,11 +78,21 @@ static void note_answer(const struct hr_packer *out)
     region.admitted += region.last.allowed;
 }
 
-static void send_packet(const struct node *from, const struct hr_packet *packet, uint32_t peer)
+static bool is_in_stream_gap(struct faulty_node *from, uint32_t peer)
 {
-    struct node *to = &region.nodes[peer];
+    if (region.now.steady - from->streamed_at[peer] < from->stream_gap_ns[peer]) {
+        return true;
+    }
+    from->streamed_at[peer] = region.now.steady;
+    return false;
+}
+
+static void send_packet(struct faulty_node *from, const struct hr_packet *packet, uint32_t peer)
+{
+    struct faulty_node *to = &region.nodes[peer];
     region.standby_holds += packet->kind == HR_PEER_MESSAGE_STANDBY_HOLD;
     bool is_lost = packet->kind >= HR_PEER_MESSAGE_CALL && hr_rng_chance(&region.rng, region.loss_percent, 100);
+    is_lost |= packet->kind == HR_PEER_MESSAGE_STREAM && is_in_stream_gap(from, peer);
     if (!is_lost && (from->drops[peer] >> packet->kind & 1) == 0 && hr_sim_node_is_up(&to->sim)) {
         assert_true(to->inbox_count < PACKETS_MAX);
         struct hr_sim_memory *copy = &to->inbox[to->inbox_count++];
@@ -90,7 +102,7 @@ static void send_packet(const struct node *from, const struct hr_packet *packet,
     }
 }
 
-static void take_effects(struct node *node)
+static void take_effects(struct faulty_node *node)
 {
     struct hr_packer out = {.at = region.answer, .room = sizeof(region.answer)};
     struct hr_call call;
@@ -104,7 +116,7 @@ static void take_effects(struct node *node)
     }
 }
 
-static void empty_inbox(struct node *node)
+static void empty_inbox(struct faulty_node *node)
 {
     for (uint32_t i = 0; i < node->inbox_count; i++) {
         if (hr_sim_node_is_up(&node->sim)) {
@@ -115,7 +127,7 @@ static void empty_inbox(struct node *node)
     node->inbox_count = 0;
 }
 
-static void turn(struct node *node)
+static void turn(struct faulty_node *node)
 {
     struct hr_store_result stored;
     uint64_t ticket;
@@ -157,7 +169,7 @@ static int set_up(void **state)
     region.is_overloaded = region.may_time_out = region.may_be_unavailable = false;
     memset(region.nodes, 0, sizeof(region.nodes));
     for (uint32_t i = 0; i < NODES; i++) {
-        struct node *node = &region.nodes[i];
+        struct faulty_node *node = &region.nodes[i];
         node->sim.config = (struct hr_sim_node_config){.name = names[i],
                                                        .region = "eu",
                                                        .peer_count = NODES,
