@@ -83,8 +83,10 @@ class Case(case.Case):
                           lambda: wan.remaining(self.node(region), limit, [customer]) == [0])
         except AssertionError as error:
             for node in self.world.all:
-                answer, = wan.check(node, limit, [customer], cost=0)
-                error.add_note(f"{node.region} {node.name}: {answer} {problems(node)}\n{node.read_log()[-2000:]}")
+                error.add_note(f"{node.region} {node.name}, exit {node.process.poll()}:\n{node.read_log()[-2000:]}")
+                with contextlib.suppress(OSError):
+                    answer, = wan.check(node, limit, [customer], cost=0)
+                    error.add_note(f"{answer} {problems(node)} {node.ask('status')['loose']}")
             raise
 
     def assert_quotas_hold(self):

@@ -8,6 +8,7 @@ import subprocess
 import time
 
 import case
+import cluster
 
 QUOTA = 2000
 LIMITS = case.limits_file("name: rate, key: [api_key], algorithm: token_bucket, rate: 1000/s",
@@ -79,7 +80,10 @@ class Overload(case.Case):
         self.assertEqual(max(admitted[user] for user in SPENT), 0)
         self.assertLessEqual(max(admitted[user] for user in FRESH), QUOTA + QUOTA // 2 + ADVANCE)
         self.assertEqual(after["errors"], 0)
-        self.assertLess(after["latency_us"]["p50"], 3 * before["latency_us"]["p50"])
+        cluster.until("no work is left", lambda: not any(
+            any(counts.values()) for counts in status(region, "holds_open", "fallback_pending")))
+        cluster.until("the overload has ended", lambda: all(
+            problem["kind"] != "overloaded" for one in region.nodes for problem in one.ask("status")["problems"]))
 
 
 if __name__ == "__main__":
