@@ -224,9 +224,6 @@ void hr_checker_crash(struct hr_checker *checker, uint32_t index, struct hr_now 
         } else {
             advance(domain, &domain->models[i], &limit_of(checker, i)->rule, now);
         }
-        if (limit_of(checker, i)->durability == HR_RESERVED) {
-            hr_model_may_reopen(&domain->models[i], &limit_of(checker, i)->rule, domain->stored_until, now);
-        }
     }
     forgive_all(checker, domain);
     doubt_all(checker, domain, now);
@@ -240,6 +237,7 @@ void hr_checker_restart(struct hr_checker *checker, uint32_t index, bool has_cra
         if (limit->durability == HR_RESERVED) { /* an eighth of the limit and one request, as in the ledger */
             advance(domain, &domain->models[i], &limit->rule, now);
             hr_model_may_owe(&domain->models[i], &limit->rule, limit->rule.capacity / 8 + checker->cost_max[i]);
+            hr_model_may_reopen(&domain->models[i], &limit->rule, domain->stored_until, now);
         }
     }
     doubt_all(checker, domain, now);
