@@ -124,21 +124,24 @@ static void pump_batches(struct hr_handover *handover, const struct hr_peer *pee
     }
 }
 
-/* Merges go before transfers. If those kept a stream full, recovery would give up, and its counters be overwritten. */
+/* Merges go before full copies. If those kept a stream full, recovery would give up, and its counters be overwritten.
+ */
 void hr_handover_pump(struct hr_handover *handover, struct hr_now now)
 {
     const struct hr_view *view = handover->hand.view;
     const uint32_t peer_count = view->self != HR_NODE_NONE ? view->peer_count : 0;
+    const bool has_merges = handover->recovery.count > 0;
     handover->migration.resume_at = INT64_MAX;
     for (uint32_t i = 0; i < peer_count; i++) {
         if (view->peers[i].node != HR_NODE_NONE) {
             pump_batches(handover, &view->peers[i], now.steady);
+            hr_migration_pump(&handover->migration, &view->peers[i], !has_merges, now);
         }
     }
     hr_recovery_pump(&handover->recovery, now);
-    for (uint32_t i = 0; i < peer_count; i++) {
+    for (uint32_t i = 0; has_merges && i < peer_count; i++) {
         if (view->peers[i].node != HR_NODE_NONE) {
-            hr_migration_pump(&handover->migration, &view->peers[i], now);
+            hr_migration_pump(&handover->migration, &view->peers[i], true, now);
         }
     }
     hr_replication_release_batches(&handover->replication);

@@ -66,8 +66,8 @@ void hr_migration_resend(struct hr_migration *migration, const struct hr_peer *p
 /* True if the peer has acknowledged all full copies that it is due. */
 bool hr_migration_has_copied(const struct hr_migration *migration, const struct hr_peer *peer);
 
-/* Queues as much as the peer's stream and the pacing allow. */
-void hr_migration_pump(struct hr_migration *migration, const struct hr_peer *peer, struct hr_now now);
+/* Queues as much as the peer's stream and the pacing allow. may_copy: full copies may begin too. */
+void hr_migration_pump(struct hr_migration *migration, const struct hr_peer *peer, bool may_copy, struct hr_now now);
 
 /* A BEGIN, SNAPSHOTS, REPLY or END message. */
 void hr_migration_receive(struct hr_migration *migration, struct hr_delivery *delivery);
