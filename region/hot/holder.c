@@ -11,8 +11,10 @@
 /* Demand is measured over at least this time. */
 #define MEASURE_NS_MIN (10 * HR_NS_PER_MS)
 
-/* A RETURN is resent after this time, or after a quarter of the time since the first if that is longer. */
+/* A RETURN is resent after this time, or after a quarter of the time since the first if that is longer. Shared
+ * blocks lapse by the thousand, and resending them as often would crowd out requests to an owner that is slow. */
 #define RETURN_AGAIN_NS (10 * HR_NS_PER_MS)
+#define RETURN_LAPSED_AGAIN_NS RENEW_NS
 #define RETURNING_NS_MAX (10 * HR_NS_PER_S)
 
 /* The smallest useful block, in requests. */
@@ -24,6 +26,7 @@ struct hr_held_block {
     enum block_state state;
     uint32_t limit;
     bool is_shared, is_asked;
+    bool has_lapsed;   /* it is shared, and is returned because its renewal was late */
     uint64_t renew_at; /* renew when this many units are spent or promised */
     hr_ns due_at;
     struct hr_hot_block block;
@@ -54,6 +57,22 @@ static void post(struct hr_holder *holder, const struct hr_held_block *held, str
     entry.block_id = held->block_id;
     entry.spent = held->block.spent;
     hr_hot_post(holder->config.batches, held->owner, &entry);
+}
+
+/* For an open block: its grant has ended, or the first has not come in time. */
+static bool has_expired(const struct hr_held_block *held, hr_ns now)
+{
+    return now >= (held->block.valid_until != 0 ? held->block.valid_until : held->since + HR_HOT_LIFETIME_NS);
+}
+
+/* The block of an exhausted counter is useful only while it denies requests. */
+static bool is_useful(const struct hr_holder *holder, const struct hr_held_block *held, hr_ns now)
+{
+    const struct hr_hot_block *block = &held->block;
+    if (held->is_shared) {
+        return now < holder->demand.loaded_until && (block->demanded > 0 || now - held->used_at < SHARED_IDLE_NS);
+    }
+    return block->is_exhausted ? block->has_denied : block->demanded > 0 || now - held->used_at < IDLE_NS;
 }
 
 /* --- returning --- */
@@ -87,7 +106,8 @@ static void give_back(struct hr_holder *holder, struct hr_held_block *held, hr_n
         held->since = now;
     }
     held->state = BLOCK_RETURNING;
-    held->due_at = now + hr_max(RETURN_AGAIN_NS, (now - held->since) / 4);
+    const hr_ns again_ns = held->has_lapsed ? RETURN_LAPSED_AGAIN_NS : RETURN_AGAIN_NS;
+    held->due_at = now + hr_max(again_ns, (now - held->since) / 4);
     post(holder, held, (struct hr_hot_entry){.verb = HR_HOT_RETURN});
 }
 
@@ -97,14 +117,20 @@ static void interrupt(struct hr_holder *holder, struct hr_held_block *held, hr_n
     if (!held->is_shared) {
         hr_demand_resume(&holder->demand, held->block.counter, now);
     }
+    held->has_lapsed = held->is_shared && has_expired(held, now);
     give_back(holder, held, now);
 }
 
 void hr_holder_return_all(struct hr_holder *holder, hr_ns now)
 {
-    for (uint32_t i = 0; holder->open_count > 0 && i < holder->slots.fresh; i++) {
-        if (holder->blocks[i].state == BLOCK_OPENING || holder->blocks[i].state == BLOCK_OPEN) {
-            interrupt(holder, &holder->blocks[i], now);
+    for (uint32_t i = 0; holder->slots.count > 0 && i < holder->slots.fresh; i++) {
+        struct hr_held_block *held = &holder->blocks[i];
+        if (held->state == BLOCK_OPENING || held->state == BLOCK_OPEN) {
+            interrupt(holder, held, now);
+        }
+        if (held->has_lapsed) { /* it must not be opened again */
+            held->has_lapsed = false;
+            held->due_at = hr_min(held->due_at, now + RETURN_AGAIN_NS);
         }
     }
 }
@@ -151,7 +177,7 @@ static void ask(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
 {
     hr_assert(held->state == BLOCK_OPENING);
     held->is_asked = true;
-    held->due_at = now + RENEW_NS;
+    held->due_at = now + (held->is_shared ? HR_HOT_LIFETIME_NS : RENEW_NS);
     post(holder, held,
          (struct hr_hot_entry){.verb = HR_HOT_OPEN,
                                .counter = held->block.counter,
@@ -238,9 +264,9 @@ static void receive_grant(struct hr_holder *holder, struct hr_held_block *held, 
                           hr_ns now)
 {
     struct hr_hot_block *block = &held->block;
-    bool has_expired = block->valid_until != 0 && now >= block->valid_until; /* it has lost track of its promises */
-    if (has_expired || grant->stamp < block->level_at || grant->stamp > held->reported_at ||
-        grant->spent > block->spent) {
+    /* An expired block has lost track of its promises. */
+    if (has_expired(held, now) || grant->stamp < hr_max(block->level_at, held->since) ||
+        grant->stamp > held->reported_at || grant->spent > block->spent) {
         return;
     }
     const struct hr_hot_update update = {grant->level, grant->spent, grant->stamp};
@@ -274,6 +300,29 @@ static void receive_when_opening(struct hr_holder *holder, struct hr_held_block 
     }
 }
 
+/* A stall makes all blocks lapse. Shared counters are many and seldom asked, so their requests would take seconds to
+ * earn them again, and need a two-phase commit each until then. */
+static bool should_reopen(const struct hr_holder *holder, const struct hr_held_block *held, hr_ns now)
+{
+    const struct hr_hot_block *block = &held->block;
+    const bool is_same_period = (now + HR_HOT_LIFETIME_NS - block->level_at) / HR_NS_PER_MS < block->reset_ms;
+    return held->has_lapsed && is_same_period && is_useful(holder, held, now) &&
+           hr_id_index_find(&holder->index, block->counter) == HR_SLOT_NONE;
+}
+
+/* The next tick asks for it. */
+static void reopen(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
+{
+    hr_assert(held->state == BLOCK_RETURNING);
+    held->state = BLOCK_OPENING;
+    held->is_asked = held->has_lapsed = false;
+    held->block_id = 0;
+    held->block = (struct hr_hot_block){.counter = held->block.counter, .terms = held->block.terms};
+    held->since = held->due_at = now;
+    hr_id_index_insert(&holder->index, held->block.counter, slot_of(holder, held));
+    holder->open_count++;
+}
+
 void hr_holder_receive(struct hr_holder *holder, uint64_t from, const struct hr_hot_entry *entry, hr_ns now)
 {
     struct hr_held_block *held = entry->slot < holder->slots.fresh ? &holder->blocks[entry->slot] : NULL;
@@ -284,6 +333,8 @@ void hr_holder_receive(struct hr_holder *holder, uint64_t from, const struct hr_
         receive_when_opening(holder, held, entry, now);
     } else if (entry->block_id != held->block_id || entry->verb == HR_HOT_OPENED) {
         return;
+    } else if (entry->verb == HR_HOT_CLOSED && should_reopen(holder, held, now)) {
+        reopen(holder, held, now);
     } else if (entry->verb == HR_HOT_CLOSED) {
         drop(holder, held);
     } else if (entry->verb == HR_HOT_GRANT) {
@@ -298,16 +349,6 @@ void hr_holder_receive(struct hr_holder *holder, uint64_t from, const struct hr_
 }
 
 /* --- time --- */
-
-/* The block of an exhausted counter is useful only while it denies requests. */
-static bool is_useful(const struct hr_holder *holder, const struct hr_held_block *held, hr_ns now)
-{
-    const struct hr_hot_block *block = &held->block;
-    if (held->is_shared) {
-        return now < holder->demand.loaded_until && (block->demanded > 0 || now - held->used_at < SHARED_IDLE_NS);
-    }
-    return block->is_exhausted ? block->has_denied : block->demanded > 0 || now - held->used_at < IDLE_NS;
-}
 
 static void tick_block(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
 {
@@ -326,10 +367,9 @@ void hr_holder_tick(struct hr_holder *holder, hr_ns now)
 {
     for (uint32_t i = 0; i < holder->slots.fresh; i++) {
         struct hr_held_block *held = &holder->blocks[i];
-        hr_ns ends_at = held->block.valid_until != 0 ? held->block.valid_until : held->since + HR_HOT_LIFETIME_NS;
         if (held->state == BLOCK_OPEN && now - holder->concurrent_at >= SEQUENTIAL_NS) {
             give_back(holder, held, now);
-        } else if (held->state == BLOCK_OPEN && now >= ends_at) {
+        } else if (held->state == BLOCK_OPEN && has_expired(held, now)) {
             interrupt(holder, held, now);
         } else if (held->state != BLOCK_FREE && now >= held->due_at) {
             tick_block(holder, held, now);

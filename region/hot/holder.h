@@ -5,7 +5,7 @@
  *
  * A block is renewed every 100 ms, and when half of it is spent. It is sized for twice the demand of that interval. A
  * grant's validity counts from when the report was sent, less the clock drift, so it ends here before it ends at the
- * owner.
+ * owner. A shared block that expires while it is in use is opened again, once the owner has its units back.
  *
  * Thread: the worker's. Pure. Memory: handed in. Time: supplied. */
 #ifndef HR_REGION_HOT_HOLDER_H

@@ -839,6 +839,41 @@ static void an_owner_takes_shared_blocks_back_when_a_quota_becomes_billed(void *
     test_free(memory);
 }
 
+/* Longer than a grant lasts. */
+static void miss_renewals(void)
+{
+    cluster.is_mute[0] = cluster.is_deaf[0] = true;
+    pass(300 * MS);
+    cluster.is_mute[0] = cluster.is_deaf[0] = false;
+}
+
+static void shared_blocks_that_lapse_come_back_without_requests(void **state)
+{
+    (void)state;
+    open_shared(PLANS("quota: 2000000/month"));
+    const uint64_t blocks = totals().blocks;
+    miss_renewals();
+    assert_true(totals().blocks < blocks / 2);
+    pass(130 * MS);
+    assert_int_equal(totals().blocks, blocks);
+
+    const uint64_t coordinated = totals().coordinated;
+    load_orgs(200);
+    assert_in_range(totals().coordinated - coordinated, 0, 100);
+    assert_exact_usage(1);
+}
+
+static void a_block_that_lapsed_before_a_reload_stays_closed(void **state)
+{
+    (void)state;
+    open_shared(FULL_PLAN);
+    miss_renewals();
+    assert_int_equal(hr_core_load(cluster.cores[0], &cluster.set, cluster.now), HR_OK);
+    pass(130 * MS);
+    assert_int_equal(hr_core_hot_counts(cluster.cores[0]).blocks, 0);
+    assert_exact_usage(3);
+}
+
 static void a_lost_node_costs_at_most_a_hundredth_and_is_marked(void **state)
 {
     (void)state;
@@ -911,6 +946,8 @@ int main(void)
         TEST(the_previous_period_has_no_unspent_units),
         TEST(a_billed_quota_gets_no_shared_blocks),
         TEST(an_owner_takes_shared_blocks_back_when_a_quota_becomes_billed),
+        TEST(shared_blocks_that_lapse_come_back_without_requests),
+        TEST(a_block_that_lapsed_before_a_reload_stays_closed),
         TEST(a_lost_node_costs_at_most_a_hundredth_and_is_marked),
         TEST(a_hold_on_a_counter_with_room_needs_no_coordinator),
     };
