@@ -3,13 +3,18 @@
 #include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
 
-#define RESENDS_PER_S 1000
+/* For each pair of workers, of which even three nodes may have dozens. A connection loses messages in bursts, so a
+ * lasting need to resend means that answers are slow. A standby gets more, because its silence denies a check. */
+#define OWNER_RESENDS_PER_S 100
+#define STANDBY_RESENDS_PER_S 1000
 #define RESENDS_BURST 128
 
-bool hr_commit_may_resend(struct hr_commit_context *context, uint64_t to, hr_ns now)
+bool hr_commit_may_resend(struct hr_commit_context *context, uint64_t to, enum hr_peer_message_kind kind, hr_ns now)
 {
-    hr_ns *budget = &context->resends_refilled_at[to % HR_RETRY_BUDGETS];
-    const hr_ns interval_ns = HR_NS_PER_S / RESENDS_PER_S;
+    const bool is_standby = kind == HR_PEER_MESSAGE_STANDBY_HOLD;
+    struct hr_retry_budgets *budgets = &context->retry_budgets[to % HR_RETRY_BUDGETS];
+    hr_ns *budget = is_standby ? &budgets->standby_full_at : &budgets->owner_full_at;
+    const hr_ns interval_ns = HR_NS_PER_S / (is_standby ? STANDBY_RESENDS_PER_S : OWNER_RESENDS_PER_S);
     const hr_ns refilled_at = hr_max(*budget, now) + interval_ns;
     if (refilled_at - now > RESENDS_BURST * interval_ns) {
         return false;

@@ -18,7 +18,9 @@ struct hr_commit_context {
     uint64_t clock; /* the highest priority given out or seen */
     uint64_t view;  /* the members' view + 1 when region_level was computed */
     uint32_t region_level;
-    hr_ns resends_refilled_at[HR_RETRY_BUDGETS]; /* when each budget is full again */
+    struct hr_retry_budgets {
+        hr_ns owner_full_at, standby_full_at; /* for HOLD and for STANDBY_HOLD */
+    } retry_budgets[HR_RETRY_BUDGETS];
     uint8_t message[HR_HELD_BYTES_MAX];
 };
 
@@ -40,7 +42,7 @@ uint32_t hr_commit_region_level(struct hr_commit_context *context);
 
 /* Takes one message from the worker's retry budget for a member. False: do not resend it now. If many messages are
  * unanswered, their receiver is busy or dead, and resending all of them would crowd out answers and heartbeats. */
-bool hr_commit_may_resend(struct hr_commit_context *context, uint64_t to, hr_ns now);
+bool hr_commit_may_resend(struct hr_commit_context *context, uint64_t to, enum hr_peer_message_kind kind, hr_ns now);
 
 /* These send a message, which is lost if the outbox is full. send_held returns the body, valid until the next send. */
 void hr_commit_send_hold(struct hr_commit_context *context, uint64_t to, enum hr_peer_message_kind kind,

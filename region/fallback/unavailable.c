@@ -174,7 +174,7 @@ bool hr_unavailable_ask_again(struct hr_unavailable *fallback, struct hr_transac
         replace_dead_standby(fallback, txn, i, now);
         counter->seemed_alive = seems_alive(fallback, counter, now);
         if (is_first_try || counter->standby != asked ||
-            hr_commit_may_resend(fallback->context, counter->standby, now)) {
+            hr_commit_may_resend(fallback->context, counter->standby, HR_PEER_MESSAGE_STANDBY_HOLD, now)) {
             post(fallback, txn, i, txn->fallback_verb);
         }
     }

@@ -88,11 +88,13 @@ static void a_silent_node_leaves_the_retry_budget_of_others(void **state)
     (void)state;
     struct hr_commit_context context = {0};
     for (uint32_t i = 0; i < 1000; i++) {
-        (void)hr_commit_may_resend(&context, 1, HR_NS_PER_S);
+        (void)hr_commit_may_resend(&context, 1, HR_PEER_MESSAGE_HOLD, HR_NS_PER_S);
     }
-    assert_false(hr_commit_may_resend(&context, 1, HR_NS_PER_S));
-    assert_true(hr_commit_may_resend(&context, 2, HR_NS_PER_S));
-    assert_true(hr_commit_may_resend(&context, 1, HR_NS_PER_S + HR_NS_PER_MS));
+    assert_false(hr_commit_may_resend(&context, 1, HR_PEER_MESSAGE_HOLD, HR_NS_PER_S));
+    assert_true(hr_commit_may_resend(&context, 1, HR_PEER_MESSAGE_STANDBY_HOLD, HR_NS_PER_S));
+    assert_false(hr_commit_may_resend(&context, 1, HR_PEER_MESSAGE_HOLD, HR_NS_PER_S + 9 * HR_NS_PER_MS));
+    assert_true(hr_commit_may_resend(&context, 2, HR_PEER_MESSAGE_HOLD, HR_NS_PER_S));
+    assert_true(hr_commit_may_resend(&context, 1, HR_PEER_MESSAGE_HOLD, HR_NS_PER_S + 10 * HR_NS_PER_MS));
 }
 
 static void no_allowance_while_one_is_dead_and_the_other_busy(void **state)
