@@ -45,7 +45,8 @@ add_dead_link_test(_other_faults OtherFaults "region;slow")
 add_dead_link_test(_released Released "region;slow")
 add_dead_link_test(_figures Figures long --strict)
 set_tests_properties(region/dead_link_released PROPERTIES FIXTURES_REQUIRED released_0.3.0)
-set_tests_properties(region/dead_link_figures PROPERTIES RUN_SERIAL ON)
+# Nine nodes gossip through one proxy. If that is short of processor time, the regions lose contact.
+set_tests_properties(region/dead_link_three_nodes region/dead_link_figures PROPERTIES RUN_SERIAL ON)
 
 # Over links that act on packets, as root.
 foreach(part IN ITEMS Links Reports Released Reboots)
