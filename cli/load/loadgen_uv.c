@@ -30,6 +30,8 @@ struct connection {
     char *input, *output;
     size_t input_bytes, output_bytes;
     size_t writing_bytes; /* the start of the output, which libuv is using */
+    bool is_in_batch;
+    struct connection *next_in_batch;
 };
 
 struct hr_load {
@@ -236,14 +238,24 @@ static struct connection *next_steady(struct hr_load *load, uint64_t now_ns, str
     return connection;
 }
 
+/* Writes once to each connection that has a request due. There may be thousands of others. */
 static void pump_steady(struct hr_load *load, uint64_t now_ns)
 {
     struct hr_load_call call = {0};
+    struct connection *batch = NULL, **batch_end = &batch;
     for (struct connection *connection; (connection = next_steady(load, now_ns, &call)) != NULL; load->issued++) {
         load->result.unsent += !has_room(connection) || !put_call(connection, call);
+        if (!connection->is_in_batch) {
+            connection->is_in_batch = true;
+            *batch_end = connection;
+            batch_end = &connection->next_in_batch;
+        }
     }
-    for (uint32_t i = 0; i < load->plan.connections; i++) {
-        flush(&load->connections[i]);
+    *batch_end = NULL;
+
+    for (struct connection *connection = batch; connection != NULL; connection = connection->next_in_batch) {
+        connection->is_in_batch = false;
+        flush(connection);
     }
 }
 
