@@ -357,11 +357,16 @@ class Nginx(Recipe, unittest.TestCase):
     local_limits = staticmethod(gateway.local_limits)
 
     def test_local_limits_refuse_a_flooding_key_and_no_other(self):
-        proxy, flooder = self.limiting(self.local_limits(capacity=10)), new_key()
+        proxy, flooder = self.limiting(self.local_limits(capacity=10, total_capacity=100)), new_key()
         responses = [proxy.ask("/keyed", flooder) for _ in range(20)]
         unchecked = {response.status for response in responses if "RateLimit" not in response.headers}
         self.assertEqual(unchecked, {429})
         self.assertIn("RateLimit", expect(proxy, 200, "/keyed", new_key()).headers)
+
+    def test_local_limits_refuse_a_flood_of_many_keys(self):
+        proxy = self.limiting(self.local_limits(capacity=4000, total_capacity=1))
+        responses = [proxy.ask("/keyed", new_key()) for _ in range(20)]
+        self.assertEqual({response.status for response in responses if "RateLimit" not in response.headers}, {429})
 
     REDIRECTS = """
         location /keyed/files { try_files /none @app; }
@@ -381,7 +386,8 @@ class NginxFlood(Fixtures, unittest.TestCase):
 
     def check_busy_then_dead(self, change, places):
         region = self.enterContext(gateway.Region(BUILD, self.new_folder(), LIMITS, size=1)).start()
-        node, proxy = region.nodes[0], self.limiting(gateway.local_limits(capacity=10) | change, region)
+        limits = gateway.local_limits(capacity=10, total_capacity=4000)
+        node, proxy = region.nodes[0], self.limiting(limits | change, region)
         expect(proxy, 403, "/closed", method="POST", body=b"data")
 
         node.pause()
@@ -494,11 +500,11 @@ class NginxLua(LuaModule, Nginx):
     RECIPE = "nginx-lua.conf"
 
     @staticmethod
-    def local_limits(capacity):
-        changed = "".join(gateway.local_limits(capacity).values())
-        zones, *limits = re.findall(r"limit_req.*\n", changed)
+    def local_limits(capacity, total_capacity):
+        changed = "".join(gateway.local_limits(capacity, total_capacity).values())
+        key_zone, total_zone, *limits = re.findall(r"limit_req.*\n", changed)
         check = re.search(r"`(access_by_lua_block \{.*?)`", (gateway.DOCS / "guides/gateways.md").read_text())[1]
-        return before("# Headroom behind", zones) | {
+        return before("# Headroom behind", key_zone + total_zone) | {
             "server_rewrite_by_lua_block { headroom:access() }": "".join(limits) + check}
 
     def test_slot_is_released_after_an_internal_redirect(self):
