@@ -71,7 +71,7 @@ class Overload(case.Case):
         admitted = self.spend_during(load, pool)
         during = result_of(load)
         time.sleep(1)
-        after = result_of(start_load(node, rate=5000, seconds=1))
+        after = result_of(start_load(node, rate=min(5000, capacity // 4), seconds=1))
         print(f"\ncapacity {capacity}/s\nbefore {before}\nduring {during}\nafter {after}\nadmitted {dict(admitted)}")
         print(status(region, "requests_degraded", "calls_late", "packets_dropped"))
 
