@@ -402,6 +402,13 @@ class NginxFlood(Fixtures, unittest.TestCase):
         for _ in range(10):
             expect(proxy, 200, "/keyed", new_key())
 
+    def test_a_flood_without_a_key_is_told_to_wait_and_leaves_the_total_to_others(self):
+        proxy = self.limiting(gateway.local_limits(capacity=10, total_capacity=100))
+        responses = [proxy.ask("/keyed") for _ in range(40)]
+        self.assertEqual({one.headers["Retry-After"] for one in responses if one.status == 429}, {"1"})
+        for _ in range(5):
+            expect(proxy, 200, "/keyed", new_key())
+
     def test_busy_nodes_refuse_and_dead_ones_fail_open(self):
         self.check_busy_then_dead({}, places=6)
 
@@ -502,9 +509,9 @@ class NginxLua(LuaModule, Nginx):
     @staticmethod
     def local_limits(capacity, total_capacity):
         changed = "".join(gateway.local_limits(capacity, total_capacity).values())
-        key_zone, total_zone, *limits = re.findall(r"limit_req.*\n", changed)
+        caller, key_zone, total_zone, *limits = re.findall(r"(?m)^(?:map \$http_x_api_key| *limit_req).*\n", changed)
         check = re.search(r"`(access_by_lua_block \{.*?)`", (gateway.DOCS / "guides/gateways.md").read_text())[1]
-        return before("# Headroom behind", key_zone + total_zone) | {
+        return before("# Headroom behind", caller + key_zone + total_zone) | {
             "server_rewrite_by_lua_block { headroom:access() }": "".join(limits) + check}
 
     def test_slot_is_released_after_an_internal_redirect(self):
