@@ -22,7 +22,7 @@ headroom_label(slow ${others})
 # Each of these compiles the programs.
 headroom_label(long interop/from_source interop/image interop/old_tools interop/playbook interop/release)
 if(HEADROOM_SANITIZE) # such a build is not for packaging
-  set_tests_properties(interop/install interop/playbook PROPERTIES DISABLED ON)
+  set_tests_properties(interop/install interop/first_applications interop/playbook PROPERTIES DISABLED ON)
 endif()
 
 # add_cases(NAME SUBJECT case...): some cases of test_SUBJECT.py as the test interop/NAME.
