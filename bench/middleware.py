@@ -1,5 +1,5 @@
 """The processor time that each middleware adds to a request, beside its framework's usual limiter on Redis. The
-applications and the client run on one processor; the node and Redis on the other. It needs redis-server, go and npm.
+applications and the client run on one processor; the node and Redis on the other. It needs go and npm.
 docs/internals/measuring.md#middleware has the method.
 
     python3 bench/middleware.py build/release [--starts N] [--rounds N] [--frameworks NAME...]"""
@@ -73,10 +73,12 @@ def start_node(build: pathlib.Path, folder: pathlib.Path) -> lab.Server:
                       cpus=lab.CLIENT_CPU)
 
 
-def start_redis(folder: pathlib.Path) -> lab.Server:
+def start_redis(build: pathlib.Path, folder: pathlib.Path) -> lab.Server:
+    root = programs.debian(build, "redis", ["redis-server", "redis-tools"])
     port = lab.free_port()
-    argv = ["redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", folder]
-    return lab.Server("Redis", port, argv, lambda ask: b"PONG" in ask(b"PING\r\n"), cpus=lab.CLIENT_CPU)
+    argv = [root / "usr/bin/redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", folder]
+    return lab.Server("Redis", port, argv, lambda ask: b"PONG" in ask(b"PING\r\n"), programs.environment(root),
+                      cpus=lab.CLIENT_CPU)
 
 
 def build_apps(build: pathlib.Path) -> dict[str, list[Any]]:
@@ -166,7 +168,7 @@ def measure(build: pathlib.Path, framework: Framework, command: list[Any], round
     """Starts all processes, and returns their rounds after the warm-up."""
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
         node = keep(stack, start_node(build, pathlib.Path(folder)))
-        redis = keep(stack, start_redis(pathlib.Path(folder)))
+        redis = keep(stack, start_redis(build, pathlib.Path(folder)))
         environment = {"NODES": f"127.0.0.1:{node.port}", "REDIS": f"redis://127.0.0.1:{redis.port}",
                        "PYTHONPATH": str(HERE.parent / "clients" / "python" / "src"), "OTEL_SDK_DISABLED": "true",
                        "NODE_ENV": "production"}
