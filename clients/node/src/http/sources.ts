@@ -57,10 +57,12 @@ export function firstValue(head: Head, attribute: string, sources: ParsedSource[
 
 /** A header's values that are not empty: its lines as they were sent, unless the application has set or removed it. */
 export function headerValues({ headers, rawHeaders }: Head, name: string, spelling = lowerCase): Raw[] {
+  const isMatch = (key: string) => key === name || (key.length === name.length && spelling(key) === spelling(name));
+  const keys = Object.keys(headers).filter(isMatch);
+  if (keys.length === 0) return [];
+
   const linesOf = new Map<string, Raw[]>();
-  for (const key of Object.keys(headers)) {
-    if (key.length === name.length && spelling(key) === spelling(name)) linesOf.set(key, []);
-  }
+  for (const key of keys) linesOf.set(key, []);
   for (let i = 0; i < rawHeaders.length; i += 2) {
     if (rawHeaders[i].length === name.length) linesOf.get(lowerCase(rawHeaders[i]))?.push(rawHeaders[i + 1]);
   }

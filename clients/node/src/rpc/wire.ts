@@ -16,7 +16,8 @@ const decoder = new Decoder();
 export function encodeRequest(msgid: number, method: string, params: Fields): Uint8Array {
   let message: Uint8Array;
   try {
-    message = encoder.encode([0, msgid, method, [params]]);
+    // A small Buffer comes from a pool. The encoder's own copy would be allocated outside the heap.
+    message = Buffer.from(encoder.encodeSharedRef([0, msgid, method, [params]]));
   } catch (error) {
     throw invalidArgument(messageOf(error));
   }
