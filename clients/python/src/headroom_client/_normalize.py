@@ -19,6 +19,7 @@ NAMED_NETWORKS = {
     "loopback": ["127.0.0.0/8", "::1/128"],
     "private": ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"],
 }
+_MERGED_BYTES = re.sub(rb"[^a-z0-9]", b"-", bytes(range(256)).lower())
 
 
 def value(raw: bytes) -> bytes:
@@ -136,7 +137,7 @@ def literal_path(target: bytes) -> bytes:
 
 def merged_name(header: bytes) -> bytes:
     """Servers in the style of CGI turn every sign in a name into "_", so X_Api_Key is X-Api-Key to them."""
-    return re.sub(rb"[^a-z0-9]", b"-", header.lower())
+    return header.translate(_MERGED_BYTES)
 
 
 class Proxies:

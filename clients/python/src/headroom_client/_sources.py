@@ -60,9 +60,11 @@ def first_value(scope: Mapping[str, Any], attribute: str, sources: Sequence[Sour
 def header_values(scope: Mapping[str, Any], header: bytes,
                   spelling: Callable[[bytes], bytes] = bytes.lower) -> list[bytes]:
     """A header's values that are not empty."""
-    values = (value.strip(_BLANKS) for name, value in scope["headers"]
-              if len(name) == len(header) and spelling(name) == spelling(header))
-    return [value for value in values if value]
+    wanted, values = spelling(header), []
+    for name, line in scope["headers"]:
+        if len(name) == len(wanted) and spelling(name) == wanted and (value := line.strip(_BLANKS)):
+            values.append(value)
+    return values
 
 
 def _only_value(scope: Mapping[str, Any], attribute: str, source: Source) -> bytes | None:
