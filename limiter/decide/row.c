@@ -324,6 +324,7 @@ static inline int64_t judge(struct hr_limiter *limiter, struct hr_touched *touch
         touched->is_presumed = !is_barred && fits_without_presumed(limiter, touched, context);
         ret_row->wants_share =
             touched->is_presumed || (!is_barred && !touched->is_too_late && hr_model_wants_share(touched, context));
+        ret_row->is_shared = hr_version_is_strict(touched->version); /* for remember_ms, even without a report */
         ret_row->retry_after_ms = hr_row_retry_ms(limiter, touched, context);
     }
     if (touched->limit->warn_count > 0) {

@@ -200,7 +200,11 @@ static void answer_coordinated(struct hr_core *core, const struct hr_coordinator
         hr_pack_adjustment(&out, hr_hold_verb_method(done->verb), done->refunded, done->degraded);
     } else {
         const struct hr_decision_form form = {core->parts.origin, done->detail, done->degraded};
-        hr_pack_decision(&out, done->decision, &form);
+        if (done->lacks_rows) { /* no remember_ms: a missing limit may have to count each denial */
+            hr_pack_decision_as(&out, done->decision, &form, 0);
+        } else {
+            hr_pack_decision(&out, done->decision, &form);
+        }
         observe_coordinated(core, done, now);
     }
     report_levels(core, done, now);

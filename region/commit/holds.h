@@ -123,6 +123,7 @@ struct hr_coordinator_done {
     bool refunded; /* a refund or another adjustment has changed a counter */
     bool detail;
     bool has_values;                    /* the rows have their numbers */
+    bool lacks_rows;                    /* a touched limit has no row: its owner stayed busy, or the limits changed */
     const struct hr_decision *decision; /* of a check, or the levels of a charge; valid until the next call */
 };
 

@@ -110,6 +110,7 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
         .asks_loan = hr_row_asks_loan(before),
         .has_lease = after->has_lease,
         .wants_share = before->wants_share,
+        .is_shared = after->is_shared,
         .warning = before->warning,
         .reached = before->reached,
         .is_inexact = before->is_inexact,
@@ -131,7 +132,6 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
             row->remaining_before = after->remaining;
             row->reset_before_ms = after->denied_reset_ms;
         }
-        row->is_shared = after->is_shared;
         row->elsewhere = after->is_shared ? after->elsewhere : 0;
         row->earned = after->capacity > before->capacity ? after->capacity - before->capacity : 0;
     }
