@@ -4,7 +4,7 @@
 #include "rpc/api/remember.h"
 #include "tests/lib/cluster.h"
 
-#define KEYS 64
+#define KEYS 200
 #define BIT(param) HR_PARAM_BIT(HR_PARAM_##param)
 
 static const char limits_text[] = "limits:\n"
@@ -64,10 +64,11 @@ static int tear_down(void **state)
 /* Sends a check of cost 20. Each letter of `names` is an attribute. */
 static void send_check(uint32_t node, const char *names, uint32_t key, bool detail)
 {
-    const char value = (char)('0' + key);
+    char value[16];
+    (void)snprintf(value, sizeof(value), "%u", key);
     struct hr_params params = {.present = BIT(ATTRIBUTES) | BIT(COST) | BIT(DETAIL), .cost = 20, .detail = detail};
     for (const char *name = names; *name != '\0'; name++) {
-        params.attributes[params.attribute_count++] = (struct hr_attribute){{name, 1}, {&value, 1}};
+        params.attributes[params.attribute_count++] = (struct hr_attribute){{name, 1}, hr_span_of(value)};
     }
     const struct hr_call call = {.connection = 1, .method = HR_METHOD_CHECK, .params = cluster_encode(&params)};
     cluster.answer.wanted = 0;
@@ -116,7 +117,7 @@ static void a_denial_that_lacks_a_row_is_not_remembered(void **state)
         assert_int_equal(decision->remember_ms, 0);
         incomplete += decision->row_count == 1 && !decision->degraded;
         cluster.is_mute[1] = false;
-        cluster_run(&cluster, HR_NS_PER_S);
+        cluster_run(&cluster, 300 * HR_NS_PER_MS);
     }
     assert_true(incomplete > 0);
 }
