@@ -50,7 +50,7 @@ case ${2:-} in
     build 9243b2af "$folder/level-four" headroom
     ;;
 0.3.0)
-    build 8bbea850 "$folder/level-five"
+    build 8bbea850 "$folder/level-five" headroom
     ;;
 *)
     echo "VERSION is 0.1.0, 0.2.0 or 0.3.0" >&2
