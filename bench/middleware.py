@@ -28,7 +28,6 @@ import programs  # noqa: E402  its folder is known only now
 KEYS = 100
 LIMITS = "limits: [{name: per-key, key: [api_key], algorithm: fixed_window, rate: 1M/h}]\n"
 IN_FLIGHT = 16
-TURNS = 4  # of each application in a round, so that a round includes garbage collections
 ROUNDS_MIN = 6  # Fewer give no confidence interval.
 SETTLE_S = 0.01  # The kernel's count of processor time is exact only for a thread that is not running.
 CONTROL = "control"  # a second process of the application "headroom"
@@ -41,6 +40,7 @@ class Framework:
     headers: dict[str, bytes]
     turn: int
     warm_up_rounds: int
+    turns: int = 4  # of each application in a round, so that a round includes garbage collections
 
 
 FRAMEWORKS = {
@@ -48,7 +48,7 @@ FRAMEWORKS = {
                          turn=48, warm_up_rounds=2),
     # Node.js needs about 15,000 requests to reach its final speed.
     "Express": Framework({"bare": b"", "headroom": OURS, "headroom_store": THEIRS, "rate_limit_redis": THEIRS},
-                         turn=192, warm_up_rounds=24),
+                         turn=96, warm_up_rounds=5, turns=40),
     "Fastify": Framework({"bare": b"", "headroom": OURS, "fastify_rate_limit": THEIRS}, turn=384, warm_up_rounds=12),
     "net/http": Framework({"bare": b"", "headroom": OURS, "redis_rate": THEIRS}, turn=384, warm_up_rounds=2),
 }
@@ -136,7 +136,7 @@ def cpu_ns(apps: dict[str, App]) -> dict[str, int]:
     return {name: app.server.cpu_ns() for name, app in apps.items()}
 
 
-def one_round(apps: dict[str, App], turn: int) -> dict[str, float]:
+def one_round(apps: dict[str, App], framework: Framework) -> dict[str, float]:
     """Each application's microseconds for a request. Turns go forth and back, which cancels a steady drift."""
     order = random.sample(list(apps), len(apps))
     with contextlib.ExitStack() as stack:
@@ -144,12 +144,12 @@ def one_round(apps: dict[str, App], turn: int) -> dict[str, float]:
         for name in order:
             send(apps[name], connections[name], IN_FLIGHT)  # Accepting connections is not measured.
         before = cpu_ns(apps)
-        for _ in range(TURNS):
+        for _ in range(framework.turns):
             for name in order:
-                send(apps[name], connections[name], turn)
+                send(apps[name], connections[name], framework.turn)
             order.reverse()
         after = cpu_ns(apps)
-    return {name: (after[name] - before[name]) / (TURNS * turn) / 1000 for name in apps}
+    return {name: (after[name] - before[name]) / (framework.turns * framework.turn) / 1000 for name in apps}
 
 
 @contextlib.contextmanager
@@ -177,8 +177,8 @@ def measure(build: pathlib.Path, framework: Framework, command: list[Any], round
                 for name, header in framework.headers.items()}
         apps[CONTROL] = App(keep(stack, start_app(command, "headroom", environment)), OURS)
         for _ in range(framework.warm_up_rounds):
-            one_round(apps, framework.turn)
-        return [one_round(apps, framework.turn) for _ in range(rounds)]
+            one_round(apps, framework)
+        return [one_round(apps, framework) for _ in range(rounds)]
 
 
 def median_with_interval(values: list[float]) -> str:
@@ -195,7 +195,8 @@ def row(name: str, results: list[dict[str, float]]) -> tuple[str, ...]:
     if name == "bare":
         return name, total, "", ""
     added = [result[name] - result["bare"] for result in results]
-    ratios = [(result["headroom"] - result["bare"]) / other for result, other in zip(results, added)]
+    ratios = [(result["headroom"] - result["bare"]) / other if other > 0 else math.inf
+              for result, other in zip(results, added)]
     return name, total, f"{lab.median(added):.0f}", "" if name == "headroom" else median_with_interval(ratios)
 
 
