@@ -751,6 +751,16 @@ printf '%s\n' "3588 3448 stop us" "5471 3637 step-wall us 495826130" >"$folder/s
 "$chaos" sim --workload mixed --seed 260318432585695 --regions 3 --nodes 3 --workers 3 --rps 30 --lasts 90s \
     --limits chaos/defects/loose-small.yaml --layout spread --no-shrink
 
+# One node of two starts and stops while the other is down. It must keep its copies, since it takes over later.
+cat >"$folder/schedule" <<END
+10792 32210 stop eu
+25866 82134 stop eu-2
+26112 2367 restore eu
+45051 13932 stop eu-1
+END
+sim --seed 54802328490423 --regions 2 --nodes 2 --lasts 120s --rps 50 --keys 30 --flush 1000ms --workers 1 \
+    --route 100 --clocks right --quotas --faults stop,reboot --operator --schedule "$folder/schedule"
+
 # A dead link, and one region's clocks a day ahead.
 for name in link step; do
     sim --seed 1 --regions 3 --nodes 2 --lasts 50s --keys 100 --limits chaos/defects/across.yaml \

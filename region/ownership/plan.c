@@ -77,9 +77,20 @@ static uint8_t standby_for(const struct draft *draft, uint8_t owner)
     return draft->first != owner ? draft->first : HR_NODE_NONE;
 }
 
+/* True if the standby has the only copy within reach. No other node could get one from the silent owner. */
+static bool has_last_copy(const struct hr_plan *plan, const struct hr_assignment *assignment)
+{
+    return plan->nodes[assignment->owner].is_silent && is_alive(plan, assignment->standby) &&
+           !plan->nodes[assignment->standby].is_silent;
+}
+
+/* A standby with the last copy stays, even if it is badly placed or leaving. */
 static void choose_standby(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
+    if (has_last_copy(draft->plan, assignment)) {
+        return;
+    }
     uint8_t better = standby_for(draft, assignment->owner);
     bool stays = assignment->standby != assignment->owner && may_stand_by(draft->plan, assignment->standby);
     if (stays && is_named(better) && share_host(draft->plan, assignment->owner, assignment->standby)) {

@@ -610,6 +610,33 @@ static void an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves(voi
     assert_true(lost_users > seeds.count);
 }
 
+/* The owner has crashed, and is silent but not yet evicted. */
+static void a_standby_that_leaves_before_the_failover_hands_its_copy_on(void **state)
+{
+    (void)state;
+    struct seeds seeds = seeds_of(1, 8);
+    for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
+        struct sim *sim = region_new(seed, 4 + (uint32_t)(seed % 2));
+        start_all(sim);
+        must_settle(sim, "at the start");
+        run_spending(sim, SECONDS(2));
+        region_run(sim, MS(400));
+        const uint32_t dead = (uint32_t)hr_rng_below(&sim->rng, sim->node_count);
+        const uint32_t leaving = (dead + 1) % sim->node_count;
+        region_crash(sim, dead);
+        region_run(sim, HR_HEARD_NS + MS(50));
+        region_leave(sim, leaving);
+        region_run(sim, SECONDS(4));
+        assert_false(sim->nodes[leaving].is_up);
+        must_settle(sim, "after the stop");
+        for (uint32_t user = 0; user < SIM_USERS; user++) {
+            const uint32_t owner = region_owner(sim, hr_partition_of(sim->counters[user]));
+            assert_int_equal(region_spent_at(sim, owner, user), sim->spent[user]);
+        }
+        region_free(sim);
+    }
+}
+
 static bool has_next_standbys(const struct sim *sim, uint32_t node)
 {
     const struct hr_partition_map *map = &sim->nodes[node].ownership->view.map;
@@ -1127,6 +1154,7 @@ int main(void)
         cmocka_unit_test(a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_too),
         cmocka_unit_test(nodes_without_their_stores_vote_once_they_have_heard_all),
         cmocka_unit_test(an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves),
+        cmocka_unit_test(a_standby_that_leaves_before_the_failover_hands_its_copy_on),
         cmocka_unit_test(an_acknowledged_copy_outlives_its_owner_while_standbys_change),
         cmocka_unit_test(an_owner_that_is_cut_off_takes_nothing_for_copied_while_it_answers),
         cmocka_unit_test(a_node_that_comes_back_looks_for_the_other_before_it_takes_its_part),
