@@ -77,11 +77,12 @@ static uint8_t standby_for(const struct draft *draft, uint8_t owner)
     return draft->first != owner ? draft->first : HR_NODE_NONE;
 }
 
-/* True if the standby has the only copy within reach. No other node could get one from the silent owner. */
+/* True if the standby has the only copy within reach. No other node could get one from the silent owner. A
+ * standby that waits to merge does not count, because it must not take over. */
 static bool has_last_copy(const struct hr_plan *plan, const struct hr_assignment *assignment)
 {
     return plan->nodes[assignment->owner].is_silent && is_alive(plan, assignment->standby) &&
-           !plan->nodes[assignment->standby].is_silent;
+           !plan->nodes[assignment->standby].is_silent && !plan->nodes[assignment->standby].is_waiting;
 }
 
 /* A standby with the last copy stays, even if it is badly placed or leaving. */
@@ -219,8 +220,8 @@ static void plan_next_standby(const struct draft *draft)
     uint8_t next_standby = hr_assignment_next_standby(assignment);
     bool has_owner = is_alive(draft->plan, assignment->owner), may_come = may_stand_by(draft->plan, next_standby);
     bool has_copy = has_stored(draft, next_standby);
-    if (has_owner && assignment->owner == draft->first && may_come && may_stand_by(draft->plan, assignment->standby) &&
-        !has_copy) {
+    bool standby_stays = may_stand_by(draft->plan, assignment->standby) || has_last_copy(draft->plan, assignment);
+    if (has_owner && assignment->owner == draft->first && may_come && standby_stays && !has_copy) {
         return;
     }
     if (may_come && (has_owner ? has_copy : !is_alive(draft->plan, assignment->standby))) {

@@ -610,25 +610,35 @@ static void an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves(voi
     assert_true(lost_users > seeds.count);
 }
 
-/* The owner has crashed, and is silent but not yet evicted. */
+/* The owner is silent, but not yet evicted. With an odd seed it returns in time. */
 static void a_standby_that_leaves_before_the_failover_hands_its_copy_on(void **state)
 {
     (void)state;
-    struct seeds seeds = seeds_of(1, 8);
+    struct seeds seeds = seeds_of(1, 12);
     for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
-        struct sim *sim = region_new(seed, 4 + (uint32_t)(seed % 2));
+        struct sim *sim = region_new(seed, 3 + (uint32_t)(seed % 3));
         start_all(sim);
         must_settle(sim, "at the start");
         run_spending(sim, SECONDS(2));
         region_run(sim, MS(400));
-        const uint32_t dead = (uint32_t)hr_rng_below(&sim->rng, sim->node_count);
-        const uint32_t leaving = (dead + 1) % sim->node_count;
-        region_crash(sim, dead);
+        const uint32_t silent = (uint32_t)hr_rng_below(&sim->rng, sim->node_count);
+        const uint32_t leaving = (silent + 1) % sim->node_count;
+        const bool returns = seed % 2 == 1;
+        region_set_pause(sim, silent, true);
         region_run(sim, HR_HEARD_NS + MS(50));
         region_leave(sim, leaving);
+        region_run(sim, MS(300));
+        if (returns) {
+            region_set_pause(sim, silent, false);
+        } else {
+            region_crash(sim, silent);
+        }
         region_run(sim, SECONDS(4));
-        assert_false(sim->nodes[leaving].is_up);
-        must_settle(sim, "after the stop");
+        if (returns || sim->node_count > 3) { /* else the last node may need its vote */
+            assert_false(sim->nodes[leaving].is_up);
+        }
+        assert_null(sim->violation);
+        assert_int_equal(owned_by(sim, leaving) + owned_by(sim, UINT32_MAX), 0);
         for (uint32_t user = 0; user < SIM_USERS; user++) {
             const uint32_t owner = region_owner(sim, hr_partition_of(sim->counters[user]));
             assert_int_equal(region_spent_at(sim, owner, user), sim->spent[user]);
