@@ -364,7 +364,11 @@ static bool take_rows(const struct hr_cover *cover, struct hr_cover_window *wind
     if (hr_defect(UNITS_ADDED) && record->out > 0 && record->out == before) {
         row->in++;
     }
-    row->received = hr_max(row->received, hr_min(record->received, row->out));
+    if (record->received > row->out) { /* only this region has dropped its rows, as after a brief `limits delete` */
+        row->out = record->received;
+        window->is_dirty = true;
+    }
+    row->received = hr_max(row->received, record->received);
     row->out_durable = hr_max(row->out_durable, row->received); /* they were logged before they were reported */
     int64_t missed = has_exact_bases(cover, window) ? hr_max(0, record->out_base - row->in_base) : 0;
     row->in_base += missed;

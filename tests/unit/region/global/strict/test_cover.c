@@ -83,6 +83,22 @@ static void a_boot_below_the_one_that_a_peer_knows_is_raised(void **state)
     assert_int_equal(permission_after(&cover, raised, 7), 527);
 }
 
+/* Region 0 had borrowed 70 units and repaid 30, before it dropped its rows. */
+static void a_region_that_relearns_a_loan_also_relearns_what_it_repaid(void **state)
+{
+    (void)state;
+    const struct hr_cover_record record = {
+        .label = 1, .boot = 1, .known_boot = 5, .out = 70, .received = 30, .epoch = 2, .low = 2};
+    struct hr_escrow escrow;
+    struct hr_cover cover;
+    begin_boot(&cover, &escrow, 5);
+    for (uint32_t message = 1; message <= 2; message++) {
+        (void)hr_cover_receive(&cover, 1, &record, message);
+        assert_int_equal(escrow.permission, 540);
+        assert_false(hr_cover_is_sending(&cover));
+    }
+}
+
 /* The second owner first gets a late record, or one from a region that never heard of the first owner. */
 static void two_owners_that_raise_their_boots_do_not_share_a_loan(void **state)
 {
@@ -372,6 +388,7 @@ int main(void)
         cmocka_unit_test(a_region_with_nothing_to_spare_has_spent_its_share),
         cmocka_unit_test(a_share_that_is_changing_regions_is_not_spent),
         cmocka_unit_test(a_boot_below_the_one_that_a_peer_knows_is_raised),
+        cmocka_unit_test(a_region_that_relearns_a_loan_also_relearns_what_it_repaid),
         cmocka_unit_test(two_owners_that_raise_their_boots_do_not_share_a_loan),
         cmocka_unit_test(an_epoch_that_leaves_a_share_alone_asks_only_for_debts),
         cmocka_unit_test(a_larger_reserve_is_recalled),
