@@ -344,12 +344,18 @@ static bool follow_boot(struct hr_cover_window *window, struct hr_cover_row *row
     return true;
 }
 
-/* True if in_base lacks only units that never arrived. The own row may hold those of a region that was added again. */
-static bool has_exact_bases(const struct hr_cover *cover, const struct hr_cover_window *window)
+/* If false, the own row may hold transfers with a peer: from a backup, or from before the peer was removed. */
+static bool is_own_row_empty(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
     const struct hr_cover_row *own = &window->rows[cover->self];
+    return own->in + own->in_base + own->out + own->out_base == 0;
+}
+
+/* True if in_base lacks only units that never arrived. */
+static bool has_exact_bases(const struct hr_cover *cover, const struct hr_cover_window *window)
+{
     return cover->has_all_rows && cover->rule->has_log && window->label >= cover->when.label && window->lost == 0 &&
-           own->in + own->in_base + own->out + own->out_base == 0;
+           is_own_row_empty(cover, window);
 }
 
 /* Merges the rows by maximum. True if units arrived. */
@@ -364,11 +370,12 @@ static bool take_rows(const struct hr_cover *cover, struct hr_cover_window *wind
     if (hr_defect(UNITS_ADDED) && record->out > 0 && record->out == before) {
         row->in++;
     }
-    if (record->received > row->out) { /* only this region has dropped its rows, as after a brief `limits delete` */
+    /* If the limit was briefly deleted or loose, this region may have dropped rows that the peer has kept. */
+    if (record->received > row->out && is_own_row_empty(cover, window)) {
         row->out = record->received;
         window->is_dirty = true;
     }
-    row->received = hr_max(row->received, record->received);
+    row->received = hr_max(row->received, hr_min(record->received, row->out));
     row->out_durable = hr_max(row->out_durable, row->received); /* they were logged before they were reported */
     int64_t missed = has_exact_bases(cover, window) ? hr_max(0, record->out_base - row->in_base) : 0;
     row->in_base += missed;

@@ -99,6 +99,20 @@ static void a_region_that_relearns_a_loan_also_relearns_what_it_repaid(void **st
     }
 }
 
+static void a_loan_that_a_backup_has_restored_is_not_subtracted_again(void **state)
+{
+    (void)state;
+    const struct hr_cover_snapshot restored = {.label = 1, .boot = 5, .count = 2, .rows = {{.out_base = 30}}};
+    const struct hr_cover_record record = {
+        .label = 1, .boot = 1, .known_boot = 5, .received = 30, .epoch = 2, .low = 2};
+    struct hr_escrow escrow;
+    struct hr_cover cover;
+    begin_boot(&cover, &escrow, 5);
+    hr_cover_restore(&cover, &restored);
+    (void)hr_cover_receive(&cover, 1, &record, 1);
+    assert_int_equal(escrow.permission, 470);
+}
+
 /* The second owner first gets a late record, or one from a region that never heard of the first owner. */
 static void two_owners_that_raise_their_boots_do_not_share_a_loan(void **state)
 {
@@ -389,6 +403,7 @@ int main(void)
         cmocka_unit_test(a_share_that_is_changing_regions_is_not_spent),
         cmocka_unit_test(a_boot_below_the_one_that_a_peer_knows_is_raised),
         cmocka_unit_test(a_region_that_relearns_a_loan_also_relearns_what_it_repaid),
+        cmocka_unit_test(a_loan_that_a_backup_has_restored_is_not_subtracted_again),
         cmocka_unit_test(two_owners_that_raise_their_boots_do_not_share_a_loan),
         cmocka_unit_test(an_epoch_that_leaves_a_share_alone_asks_only_for_debts),
         cmocka_unit_test(a_larger_reserve_is_recalled),
