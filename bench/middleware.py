@@ -36,21 +36,23 @@ OURS, THEIRS = b"\r\nratelimit: ", b"ratelimit-remaining: "
 
 @dataclasses.dataclass
 class Framework:
-    """Its applications, each with a header that shows the limiter at work, and the requests in one turn."""
+    """Its applications, each with a header that shows the limiter at work."""
     headers: dict[str, bytes]
-    turn: int
+    requests_per_turn: int
     warm_up_rounds: int
     turns: int = 4  # of each application in a round, so that a round includes garbage collections
 
 
 FRAMEWORKS = {
     "FastAPI": Framework({"bare": b"", "headroom": OURS, "slowapi_middleware": THEIRS, "slowapi_decorator": b""},
-                         turn=48, warm_up_rounds=2),
+                         requests_per_turn=48, warm_up_rounds=2),
     # Node.js needs about 15,000 requests to reach its final speed.
     "Express": Framework({"bare": b"", "headroom": OURS, "headroom_store": THEIRS, "rate_limit_redis": THEIRS},
-                         turn=96, warm_up_rounds=5, turns=40),
-    "Fastify": Framework({"bare": b"", "headroom": OURS, "fastify_rate_limit": THEIRS}, turn=384, warm_up_rounds=12),
-    "net/http": Framework({"bare": b"", "headroom": OURS, "redis_rate": THEIRS}, turn=384, warm_up_rounds=2),
+                         requests_per_turn=96, warm_up_rounds=5, turns=40),
+    "Fastify": Framework({"bare": b"", "headroom": OURS, "fastify_rate_limit": THEIRS},
+                         requests_per_turn=384, warm_up_rounds=12),
+    "net/http": Framework({"bare": b"", "headroom": OURS, "redis_rate": THEIRS},
+                          requests_per_turn=384, warm_up_rounds=2),
 }
 
 
@@ -146,10 +148,11 @@ def one_round(apps: dict[str, App], framework: Framework) -> dict[str, float]:
         before = cpu_ns(apps)
         for _ in range(framework.turns):
             for name in order:
-                send(apps[name], connections[name], framework.turn)
+                send(apps[name], connections[name], framework.requests_per_turn)
             order.reverse()
         after = cpu_ns(apps)
-    return {name: (after[name] - before[name]) / (framework.turns * framework.turn) / 1000 for name in apps}
+    requests = framework.turns * framework.requests_per_turn
+    return {name: (after[name] - before[name]) / requests / 1000 for name in apps}
 
 
 @contextlib.contextmanager
