@@ -44,6 +44,8 @@ enum {
 
     HR_LEVEL_LIST_EVICTION = 6, /* tombstones count towards the limit of list edits, since the node evicts none */
     HR_LEVEL_WRITE_OFF = 6,     /* heartbeats do not say whether copies lag, so a lost node is a loss for its region */
+
+    HR_LEVEL_DROPPED_REPORTS = 6, /* the node is not told that a report was dropped, and takes it to be booked */
 };
 
 #endif

@@ -41,7 +41,9 @@ bool hr_usage_discard(struct hr_limiter *limiter, const struct hr_usage_rule *ru
     return true;
 }
 
-bool hr_usage_must_be_repeated(const struct hr_limiter *limiter, const struct hr_usage_report *report)
+/* A sender forgets a counter that a reset or refund has emptied, once that is acknowledged. No resync would then
+ * correct the counter that this region has kept. */
+static bool must_be_repeated(const struct hr_limiter *limiter, const struct hr_usage_report *report)
 {
     /* The sender keeps the refunds of a quota or fixed window for its whole period. */
     const bool has_refunds = report->totals.refunded > 0 && !hr_algorithm_resets_each_period(report->rule.algorithm);
@@ -50,6 +52,20 @@ bool hr_usage_must_be_repeated(const struct hr_limiter *limiter, const struct hr
     }
     const struct hr_cell *cell = hr_table_first_with_hi(&limiter->table, report->id.hi); /* live or dormant */
     return cell->version != 0 && cell->id.hi == report->id.hi;
+}
+
+/* Decaying usage that was accepted once is later booked only up to its sender's level, which may lack the usage of this
+ * and of third regions. A log needs that bound: its sender cannot tell whose entries have expired. */
+enum hr_usage_outcome hr_usage_discard_outcome(const struct hr_limiter *limiter, const struct hr_usage_report *report)
+{
+    const enum hr_algorithm algorithm = report->rule.algorithm;
+    if (must_be_repeated(limiter, report)) {
+        return HR_USAGE_FAILED;
+    }
+    if (hr_algorithm_is_bucket(algorithm) || hr_algorithm_weighs_previous(algorithm)) {
+        return HR_USAGE_DROPPED;
+    }
+    return HR_USAGE_ACCEPTED;
 }
 
 bool hr_usage_discard_early(struct hr_limiter *limiter, const struct hr_version *version,

@@ -14,9 +14,8 @@ struct hr_version;
 /* True if reports of this rule cannot be booked here. The rule is then remembered. */
 bool hr_usage_discard(struct hr_limiter *limiter, const struct hr_usage_rule *rule);
 
-/* True if such a report must be rejected instead, so that it is repeated. A sender forgets a counter that a reset or
- * refund has emptied, once that is acknowledged. No resync would then correct the counter that this region has kept. */
-bool hr_usage_must_be_repeated(const struct hr_limiter *limiter, const struct hr_usage_report *report);
+/* What the sender of such a report is told. */
+enum hr_usage_outcome hr_usage_discard_outcome(const struct hr_limiter *limiter, const struct hr_usage_report *report);
 
 /* For a report of a period after `current`, which is that of its counter under `version`. True if it is dropped. False:
  * it must be repeated, because it may be booked soon. */

@@ -203,7 +203,7 @@ void hr_usage_note_outcome(struct hr_usage_pool *pool, struct hr_usage_receipt r
     }
     struct hr_usage *record = hr_usage_at(pool, receipt.index);
     uint8_t region = (uint8_t)(1U << receipt.region);
-    if (!record->in_use) {
+    if (!record->in_use || outcome == HR_USAGE_DROPPED) {
         return;
     }
     if (outcome == HR_USAGE_ACCEPTED) {

@@ -497,14 +497,10 @@ static void note_overshoot(struct hr_limiter *limiter, const struct hr_usage_cou
     limiter->stats.by_account[counter->version->account].overshoot += hr_usage_excess(overshoot(counter), before);
 }
 
-bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *report,
-                     const struct hr_usage_origin *origin, struct hr_now now)
+/* False: the report must be repeated. */
+static bool book_report(struct hr_limiter *limiter, const struct hr_usage_report *report,
+                        const struct hr_usage_origin *origin, struct hr_now now)
 {
-    hr_assert(!report->is_release);
-    hr_assert(origin->region < limiter->usage.regions.count);
-    if (hr_usage_discard(limiter, &report->rule)) {
-        return !hr_usage_must_be_repeated(limiter, report);
-    }
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = cell_for(limiter, report, &context);
     if (cell == NULL) {
@@ -551,4 +547,15 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
     note_overshoot(limiter, &counter, before);
     hr_cell_check(limiter, cell);
     return true;
+}
+
+enum hr_usage_outcome hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *report,
+                                      const struct hr_usage_origin *origin, struct hr_now now)
+{
+    hr_assert(!report->is_release);
+    hr_assert(origin->region < limiter->usage.regions.count);
+    if (hr_usage_discard(limiter, &report->rule)) {
+        return hr_usage_discard_outcome(limiter, report);
+    }
+    return book_report(limiter, report, origin, now) ? HR_USAGE_ACCEPTED : HR_USAGE_FAILED;
 }

@@ -58,6 +58,7 @@ const struct hr_usage_report *hr_usage_address(struct hr_usage_export *export, u
 
 enum hr_usage_outcome {
     HR_USAGE_ACCEPTED,
+    HR_USAGE_DROPPED,     /* not booked, and not to be repeated: its receiver will ask for a resync */
     HR_USAGE_FAILED,      /* lost or rejected: it is due again */
     HR_USAGE_UNREACHABLE, /* it is due again after the next hr_usage_scan */
 };
@@ -117,10 +118,10 @@ struct hr_usage_origin {
 };
 
 /* Books a report that is no release, and whose numbers are at most HR_COST_MAX. Most reports of a limit that is
- * missing here, or of a much later period, are dropped (discards.h). False: try again later, because there is no
- * memory, its period is about to begin here, or it must wait for its limit. */
-bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *report,
-                     const struct hr_usage_origin *origin, struct hr_now now);
+ * missing here, or of a much later period, are dropped (discards.h). It fails if there is no memory,
+ * if its period is about to begin here, or if it must wait for its limit. */
+enum hr_usage_outcome hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *report,
+                                      const struct hr_usage_origin *origin, struct hr_now now);
 
 /* What hr_usage_rule.period is for a rule. */
 static inline uint64_t hr_usage_rule_period(const struct hr_rule *rule)

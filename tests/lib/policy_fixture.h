@@ -229,7 +229,8 @@ static inline void exchange_after(struct policy_node nodes[2], hr_ns silence_ns)
         (void)hr_usage_scan(nodes[from].limiter, &(struct hr_usage_cursor){.range = {0, UINT64_MAX}},
                             (struct hr_usage_scan){0}, now);
         while (hr_usage_export(nodes[from].limiter, now, &export)) {
-            assert_true(hr_usage_import(nodes[1 - from].limiter, hr_usage_address(&export, 1 - from), &origin, now));
+            const struct hr_usage_report *report = hr_usage_address(&export, 1 - from);
+            assert_int_not_equal(hr_usage_import(nodes[1 - from].limiter, report, &origin, now), HR_USAGE_FAILED);
         }
     }
 }

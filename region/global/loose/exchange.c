@@ -538,20 +538,20 @@ static void drop_misaligned_totals(const struct hr_loose *loose, struct hr_usage
 }
 
 /* Accepts usage only from owner to owner: a delayed message of an earlier owner must not overrule its successor. */
-static bool import(struct hr_loose *loose, uint32_t member, const struct hr_usage_report *report,
-                   const struct hr_usage_origin *origin, struct hr_now now)
+static enum hr_usage_outcome import(struct hr_loose *loose, uint32_t member, const struct hr_usage_report *report,
+                                    const struct hr_usage_origin *origin, struct hr_now now)
 {
     uint32_t partition = hr_partition_of(report->id);
     struct hr_loose_route route = loose->peers.regions[origin->region].routes[partition];
     struct hr_limiter *limiter = loose->config.limiters[worker_of(loose, partition)];
     if (!owns(loose, partition, now.steady)) {
-        return false;
+        return HR_USAGE_FAILED;
     }
     if (report->is_release) {
         (void)hr_limiter_release(limiter, report->id, now); /* it may have ended already */
-        return true;
+        return HR_USAGE_ACCEPTED;
     }
-    return route.is_up && route.member == member && hr_usage_import(limiter, report, origin, now);
+    return route.is_up && route.member == member ? hr_usage_import(limiter, report, origin, now) : HR_USAGE_FAILED;
 }
 
 static void import_all(struct hr_loose *loose, uint32_t member, const struct hr_loose_head *head,
@@ -567,10 +567,14 @@ static void import_all(struct hr_loose *loose, uint32_t member, const struct hr_
             return;
         }
         drop_misaligned_totals(loose, &report);
-        if (import(loose, member, &report, origin, now)) {
-            loose->counts.received++;
-        } else {
+        const enum hr_usage_outcome outcome = import(loose, member, &report, origin, now);
+        if (outcome == HR_USAGE_FAILED) {
             hr_varint_write(&ack, position);
+            continue;
+        }
+        loose->counts.received++;
+        if (outcome == HR_USAGE_DROPPED && level_of(loose, peer) >= HR_LEVEL_DROPPED_REPORTS) {
+            hr_varint_write(&ack, HR_LOOSE_DROPPED + position);
         }
     }
     send_message(loose, peer, &ack);

@@ -62,12 +62,11 @@ static bool is_lost(const struct hr_in_flight_message *message, hr_ns now)
            (is_skipped && age_ns >= REORDER_NS + message->peer->round_trip_ns);
 }
 
-static void finish_report(struct hr_in_flight *flight, uint32_t position, bool has_failed)
+static void finish_report(struct hr_in_flight *flight, uint32_t position, enum hr_usage_outcome outcome)
 {
     struct hr_usage_receipt receipt = flight->receipts[position % HR_IN_FLIGHT_REPORTS_MAX];
-    hr_usage_note_outcome(hr_usage_pool_of(flight->limiters[receipt.worker]), receipt,
-                          has_failed ? HR_USAGE_FAILED : HR_USAGE_ACCEPTED);
-    flight->failed += has_failed;
+    hr_usage_note_outcome(hr_usage_pool_of(flight->limiters[receipt.worker]), receipt, outcome);
+    flight->failed += outcome == HR_USAGE_FAILED;
 }
 
 static uint64_t next_rejected(struct hr_le_reader *in)
@@ -84,8 +83,13 @@ void hr_in_flight_acknowledge(struct hr_in_flight *flight, uint64_t from, uint64
     }
     uint64_t next = next_rejected(rejected);
     for (uint32_t i = 0; i < message->count; i++) {
-        finish_report(flight, message->first + i, i >= next);
-        if (i == next) {
+        const bool is_dropped = next == HR_LOOSE_DROPPED + i;
+        if (is_dropped) {
+            finish_report(flight, message->first + i, HR_USAGE_DROPPED);
+        } else {
+            finish_report(flight, message->first + i, i >= next ? HR_USAGE_FAILED : HR_USAGE_ACCEPTED);
+        }
+        if (is_dropped || i == next) {
             next = next_rejected(rejected);
         }
     }
@@ -102,7 +106,7 @@ void hr_in_flight_expire(struct hr_in_flight *flight, hr_ns now)
         struct hr_in_flight_message *message = message_of(flight, ticket);
         if (message->peer != NULL && is_lost(message, now)) {
             for (uint32_t i = 0; i < message->count; i++) {
-                finish_report(flight, message->first + i, true);
+                finish_report(flight, message->first + i, HR_USAGE_FAILED);
             }
             if (has_same_peer(message) && now - message->sent_at >= HR_USAGE_ACK_NS_MAX) {
                 hr_window_adapt(&message->peer->window, message->window_used, now - message->sent_at);

@@ -3,7 +3,8 @@
  *     head     flags u8, then as varints: number, sent_at, echo, held_ns, span_ns, side, map_version, known_map,
  *              acked, ticket; if flagged, late_ns in ms
  *     map      if flagged: a byte for each partition (peers.h)
- *     if acked is not 0:  a varint for each rejected report of that message: its position, in rising order
+ *     if acked is not 0:  a varint for each rejected report of that message: its position, in rising order.
+ *                         From protocol level 6 also for each dropped one, with HR_LOOSE_DROPPED added
  *     else:               reports
  *
  *     report   flags u8, whose low four bits are a rule slot; the rule for that slot, if flagged; id 16 bytes;
@@ -29,6 +30,7 @@
 #include "limiter/loose/report.h"
 
 #define HR_LOOSE_REPORTS_MAX 2048U /* in one message */
+#define HR_LOOSE_DROPPED HR_LOOSE_REPORTS_MAX
 #define HR_LOOSE_REPORT_BYTES_MAX 928U
 #define HR_LOOSE_RULE_SLOTS 16U
 

@@ -181,7 +181,8 @@ static void a_resync_without_its_totals_does_not_change_the_amount(void **state)
     report.was_resync = report.is_resync;
     report.is_resync = false;
     report.snapshot = NULL;
-    assert_true(hr_usage_import(regions[1].limiter, &report, &(struct hr_usage_origin){.region = 0}, now));
+    assert_int_equal(hr_usage_import(regions[1].limiter, &report, &(struct hr_usage_origin){.region = 0}, now),
+                     HR_USAGE_ACCEPTED);
     pass(SECONDS(1) / 10);
     assert_int_equal(remaining(&regions[1], "org=a n=10"), 2); /* 9 were spent, and it refills 10 a second */
 }

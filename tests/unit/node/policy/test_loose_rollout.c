@@ -196,7 +196,7 @@ static bool report_from_tomorrow(void)
     assert_false(hr_usage_export(regions[EU].limiter, now, &(struct hr_usage_export){0})); /* ends the pass */
     now = today;
     return hr_usage_import(regions[US].limiter, hr_usage_address(&export, US), &(struct hr_usage_origin){.region = EU},
-                           now);
+                           now) == HR_USAGE_ACCEPTED;
 }
 
 static void dropped_reports_are_asked_for_when_their_period_begins(void **state)
@@ -281,7 +281,8 @@ static void a_rule_beyond_those_that_are_remembered_is_asked_for_too(void **stat
     open_with(LIMIT("quota: 100/month"), "limits: []");
     for (uint64_t name = 1; name <= HR_USAGE_DISCARDS_MAX; name++) {
         const struct hr_usage_report report = {.rule = {.name = name, .algorithm = HR_GCRA}};
-        assert_true(hr_usage_import(regions[US].limiter, &report, &(struct hr_usage_origin){.region = EU}, now));
+        assert_int_equal(hr_usage_import(regions[US].limiter, &report, &(struct hr_usage_origin){.region = EU}, now),
+                         HR_USAGE_DROPPED);
     }
     assert_true(take(&regions[EU], "org=a", 60));
     exchange(regions);
@@ -300,7 +301,8 @@ static uint32_t report_to_us(void)
     uint32_t count = 0;
     while (hr_usage_export(sender, now, &export)) {
         const struct hr_usage_report *report = hr_usage_address(&export, US);
-        if (!hr_usage_import(regions[US].limiter, report, &(struct hr_usage_origin){.region = EU}, now)) {
+        const struct hr_usage_origin origin = {.region = EU};
+        if (hr_usage_import(regions[US].limiter, report, &origin, now) == HR_USAGE_FAILED) {
             assert_true(count < COUNT_OF(rejected));
             rejected[count++] = hr_usage_receipt_of(&export, US, 0);
         }

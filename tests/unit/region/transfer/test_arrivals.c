@@ -170,7 +170,8 @@ static bool has_report(void)
 
 static void import_report(struct fixture *node)
 {
-    assert_true(hr_usage_import(node->limiter, &report, &(struct hr_usage_origin){.region = 1}, node->now));
+    assert_int_equal(hr_usage_import(node->limiter, &report, &(struct hr_usage_origin){.region = 1}, node->now),
+                     HR_USAGE_ACCEPTED);
 }
 
 static void spend_abroad(void)

@@ -34,7 +34,7 @@ static void restart(uint32_t r, struct hr_usage_regions regions, bool has_store)
 static void replay_all(void)
 {
     for (uint32_t i = 0, count = world.sent_count; i < count && i < COUNT(world.sent); i++) {
-        assert_true(deliver(&world.sent[i]));
+        assert_int_equal(deliver(&world.sent[i]), HR_USAGE_ACCEPTED);
     }
 }
 

@@ -285,6 +285,31 @@ static void rejected_and_skipped_reports_are_due_again_and_late_ones_are_not(voi
     fixture_close(&fixture);
 }
 
+static void a_dropped_report_is_neither_confirmed_nor_due_again(void **state)
+{
+    (void)state;
+    static struct hr_in_flight flight;
+    static struct fixture fixture;
+    fixture_open(&fixture, (struct hr_limiter_sizes){.counters_max = 8, .limits_max = 1, .regions = {.count = 2}});
+    struct hr_usage_pool *pool = hr_usage_pool_of(fixture.limiter);
+    struct hr_loose_peer to = {.id = 100};
+    flight.limiters = &fixture.limiter;
+    const uint64_t ticket = hr_in_flight_begin(&flight, &to, MS(1));
+    for (uint64_t i = 0; i < 5; i++) {
+        const uint32_t index = hr_usage_insert(pool, (struct hr_id128){i, i});
+        hr_in_flight_add(&flight, (struct hr_usage_receipt){.index = index, .region = 1, .has_generation = true});
+    }
+    struct hr_le_reader ack = hr_le_reader_of(HR_SPAN("\x81\x10\x02\x83\x10")); /* dropped 1 and 3, rejected 2 */
+    hr_in_flight_acknowledge(&flight, 100, ticket, &ack, MS(100));
+    for (uint32_t i = 0; i < 5; i++) {
+        assert_int_equal(hr_usage_at(pool, i + 1)->confirmed, i == 0 || i == 4 ? 1 << 1 : 0);
+    }
+    assert_int_equal(hr_usage_next_due(pool), 3);
+    assert_int_equal(hr_usage_next_due(pool), 0);
+    assert_int_equal(flight.failed, 1);
+    fixture_close(&fixture);
+}
+
 static void windows_are_aligned_if_every_owner_is_within_a_quarter_of_one(void **state)
 {
     static const struct {
@@ -316,6 +341,7 @@ int main(void)
         cmocka_unit_test(hand_overs_do_not_prolong_the_wait_for_a_dead_owner),
         cmocka_unit_test(a_restarted_owner_gets_a_resync),
         cmocka_unit_test(rejected_and_skipped_reports_are_due_again_and_late_ones_are_not),
+        cmocka_unit_test(a_dropped_report_is_neither_confirmed_nor_due_again),
         cmocka_unit_test(windows_are_aligned_if_every_owner_is_within_a_quarter_of_one),
     };
     choose_defect();

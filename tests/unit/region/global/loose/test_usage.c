@@ -49,7 +49,8 @@ static void lost_doubled_and_reordered_reports_change_nothing(void **state)
         for (int step = 0; step < 60; step++) {
             spent += take((uint32_t)hr_rng_below(&world.rng, REGIONS), hr_rng_below(&world.rng, 20));
             spent -= refund((uint32_t)hr_rng_below(&world.rng, REGIONS), 1);
-            assert_true(deliver(&world.sent[hr_rng_below(&world.rng, world.sent_count) % COUNT(world.sent)]));
+            assert_int_equal(deliver(&world.sent[hr_rng_below(&world.rng, world.sent_count) % COUNT(world.sent)]),
+                             HR_USAGE_ACCEPTED);
             run_ms(100);
         }
         world.loss_percent = 0;
@@ -465,7 +466,7 @@ static void resets_in_all_regions_free_once_despite_lost_and_replayed_reports(vo
         assert_int_equal(take(A, 60), 60);
         run_ms(100);
         for (uint32_t i = 0; i < world.sent_count; i++) {
-            assert_true(deliver(&world.sent[i]));
+            assert_int_equal(deliver(&world.sent[i]), HR_USAGE_ACCEPTED);
         }
         run_ms(100);
         assert_remaining(40);

@@ -94,7 +94,7 @@ static inline void reload(void)
     }
 }
 
-static inline bool deliver(const struct sent *sent)
+static inline enum hr_usage_outcome deliver(const struct sent *sent)
 {
     uint8_t bytes[HR_LOOSE_REPORT_BYTES_MAX];
     struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
@@ -107,7 +107,7 @@ static inline bool deliver(const struct sent *sent)
         .region = sent->from, .age_ns = MS(100), .silence_ns = world.silence_ns, .echo = sent->echo};
     if (report.is_release) {
         (void)hr_limiter_release(world.regions[sent->to].limiter, report.id, world.regions[sent->to].now);
-        return true;
+        return HR_USAGE_ACCEPTED;
     }
     return hr_usage_import(world.regions[sent->to].limiter, &report, &origin, world.regions[sent->to].now);
 }
@@ -128,11 +128,11 @@ static inline void send_to(struct hr_usage_export *export, uint32_t from, uint32
             sent->snapshot = *sent->report.snapshot;
             sent->report.snapshot = &sent->snapshot;
         }
-        bool is_booked = !is_lost() && deliver(sent);
-        if (is_booked) {
+        outcome = is_lost() ? HR_USAGE_FAILED : deliver(sent);
+        if (outcome != HR_USAGE_FAILED) {
             world.heard_at[to][from] = now;
+            outcome = is_lost() ? HR_USAGE_FAILED : outcome;
         }
-        outcome = is_booked && !is_lost() ? HR_USAGE_ACCEPTED : HR_USAGE_FAILED;
     }
     hr_usage_note_outcome(pool(from), hr_usage_receipt_of(export, to, 0), outcome);
 }
