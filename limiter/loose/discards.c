@@ -1,6 +1,7 @@
 #include "limiter/loose/discards.h"
 
 #include "limiter/limiter_state.h"
+#include "limiter/loose/merge.h"
 
 /* Clocks that are apart by less than this cost a few repeated reports at a period's end, and no resync. */
 #define REPEATED_S_MAX 60
@@ -54,18 +55,24 @@ static bool must_be_repeated(const struct hr_limiter *limiter, const struct hr_u
     return cell->version != 0 && cell->id.hi == report->id.hi;
 }
 
-/* Decaying usage that was accepted once is later booked only up to its sender's level, which may lack the usage of this
- * and of third regions. A log needs that bound: its sender cannot tell whose entries have expired. */
+/* True if `own` is a good estimate of the sender's part of its level. After long use of a bucket or log it is only an
+ * upper bound, which can be the whole level in each region. */
+static bool knows_own_part(const struct hr_usage_report *report)
+{
+    if (hr_algorithm_is_bucket(report->rule.algorithm)) {
+        return report->own >= hr_usage_totals_net(report->totals);
+    }
+    return hr_algorithm_weighs_previous(report->rule.algorithm);
+}
+
+/* Decaying usage that was accepted is later booked only up to its sender's level, which may lack the usage of this and
+ * of third regions. What was dropped is added in full. */
 enum hr_usage_outcome hr_usage_discard_outcome(const struct hr_limiter *limiter, const struct hr_usage_report *report)
 {
-    const enum hr_algorithm algorithm = report->rule.algorithm;
     if (must_be_repeated(limiter, report)) {
         return HR_USAGE_FAILED;
     }
-    if (hr_algorithm_is_bucket(algorithm) || hr_algorithm_weighs_previous(algorithm)) {
-        return HR_USAGE_DROPPED;
-    }
-    return HR_USAGE_ACCEPTED;
+    return knows_own_part(report) ? HR_USAGE_DROPPED : HR_USAGE_ACCEPTED;
 }
 
 bool hr_usage_discard_early(struct hr_limiter *limiter, const struct hr_version *version,

@@ -15,7 +15,7 @@ foreach(case IN ITEMS Honest Presumed)
                    "$<TARGET_FILE_DIR:headroomd>" ${case})
   set_tests_properties(caps/partitions_${name} PROPERTIES LABELS region TIMEOUT 600)
 endforeach()
-foreach(case IN ITEMS Rates Released Missing Corrected ClockStep Bursts)
+foreach(case IN ITEMS Rates Released Scopes Missing Corrected ClockStep Bursts)
   string(TOLOWER ${case} name)
   add_test(NAME caps/rollouts_${name}
            COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_rollouts.py"

@@ -103,6 +103,23 @@ class Released(Rates):
         releases.install(region, releases.released("level-five"))
 
 
+class Scopes(Regions):
+    def test_usage_adds_up_after_each_region_has_dropped_the_reports_of_the_other(self):
+        for_all = loose("plain", rate="100 per 360d")
+        other, customer = loose("other", rate="5/s"), {"plain": "ann"}
+        regional = file_of(other, {key: for_all[key] for key in ("name", "key", "rate")})
+        eu, us = self.start(self.plan({"eu": regional, "us": regional}))
+        for sender, receiver in ((eu, us), (us, eu)):
+            self.assertTrue(sender.nodes[0].ask("check", **case.check(customer, 30))["allowed"])
+            self.reload(receiver, regional)
+            self.reload(sender, file_of(other, for_all))
+            cluster.until("the report has arrived",
+                          lambda node=receiver.nodes[0]: node.ask("status")["loose"]["reports_received"] > 0)
+        self.reload(eu, file_of(other, for_all))
+        cluster.until("both regions have the sum",
+                      lambda: [case.remaining(region.nodes[0], customer) for region in (eu, us)] == [40, 40], 20)
+
+
 def bytes_between(eu, us):
     """All that their open connections have sent."""
     rows = subprocess.check_output(["ss", "-tinH", f"( src {eu.host} and dst {us.host} ) or "

@@ -95,22 +95,31 @@ static void a_report_that_overtakes_the_resync_loses_nothing(void **state)
     }
 }
 
-static void a_log_that_two_regions_have_used_for_long_is_not_booked_twice(void **state)
+/* B and C hold the level at 60 of 100, by spending as much as drains. */
+static void a_rate_that_two_regions_have_used_for_long_is_not_booked_twice(void **state)
 {
     (void)state;
-    struct hr_rule rule = any_rule(HR_SLIDING_LOG, 100);
-    rule.period_ns = SECONDS(3);
-    start(rule);
-    make_regional(A);
-    for (int step = 0; step < 100; step++) {
-        assert_int_equal(take(B, 1) + take(C, 1), 2);
+    static const struct {
+        struct hr_rule rule;
+        uint64_t burst;
+    } rows[] = {
+        {{.algorithm = HR_SLIDING_LOG, .capacity = 100, .rate = 100, .period_ns = SECONDS(3)}, 0},
+        {{.algorithm = HR_TOKEN_BUCKET, .capacity = 100, .rate = 20, .period_ns = SECONDS(1)}, 60},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        start(rows[i].rule);
+        make_regional(A);
+        assert_int_equal(take(B, rows[i].burst), rows[i].burst);
+        for (int step = 0; step < 100; step++) {
+            assert_int_equal(take(B, 1) + take(C, 1), 2);
+            run_ms(100);
+        }
+        load_limit(A);
+        resync_if_needed(A);
         run_ms(100);
+        assert_in_range(fixture_remaining(&world.regions[A], ANN, "l"), 35, 45);
+        finish();
     }
-    load_limit(A);
-    resync_if_needed(A);
-    run_ms(100);
-    assert_in_range(fixture_remaining(&world.regions[A], ANN, "l"), 35, 45);
-    finish();
 }
 
 int main(void)
@@ -119,7 +128,7 @@ int main(void)
         cmocka_unit_test(regional_usage_adds_up_in_any_order),
         cmocka_unit_test(a_new_period_counts_shared_usage_once),
         cmocka_unit_test(a_report_that_overtakes_the_resync_loses_nothing),
-        cmocka_unit_test(a_log_that_two_regions_have_used_for_long_is_not_booked_twice),
+        cmocka_unit_test(a_rate_that_two_regions_have_used_for_long_is_not_booked_twice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
