@@ -131,7 +131,9 @@ static inline void send_to(struct hr_usage_export *export, uint32_t from, uint32
         outcome = is_lost() ? HR_USAGE_FAILED : deliver(sent);
         if (outcome != HR_USAGE_FAILED) {
             world.heard_at[to][from] = now;
-            outcome = is_lost() ? HR_USAGE_FAILED : outcome;
+            if (is_lost()) {
+                outcome = HR_USAGE_FAILED;
+            }
         }
     }
     hr_usage_note_outcome(pool(from), hr_usage_receipt_of(export, to, 0), outcome);
