@@ -20,8 +20,8 @@ static void load_limit(uint32_t region)
 static void resync_if_needed(uint32_t region)
 {
     for (uint32_t r = 0; r < REGIONS && pool(region)->needs_resync; r++) {
-        const uint8_t to = r == region ? hr_usage_other_regions(pool(r)) : (uint8_t)(1U << region);
-        scan(r, (struct hr_usage_scan){.resync = to});
+        const uint32_t to = r == region ? hr_usage_other_regions(pool(r)) : 1U << region;
+        scan(r, (struct hr_usage_scan){.resync = (uint8_t)to});
     }
     pool(region)->needs_resync = false;
 }
