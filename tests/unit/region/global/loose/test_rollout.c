@@ -1,8 +1,8 @@
 /* Three regions that get a loose cap at different times, and meanwhile drop each other's reports. */
 #include "tests/unit/region/global/loose/world.h"
 
-static const enum hr_algorithm WITHOUT_LOG[] = {HR_TOKEN_BUCKET, HR_GCRA,           HR_LEAKY_BUCKET,
-                                                HR_FIXED_WINDOW, HR_SLIDING_WINDOW, HR_QUOTA};
+static const int WITHOUT_LOG[] = {HR_TOKEN_BUCKET, HR_GCRA,           HR_LEAKY_BUCKET,
+                                  HR_FIXED_WINDOW, HR_SLIDING_WINDOW, HR_QUOTA};
 
 static void make_regional(uint32_t region)
 {
