@@ -40,7 +40,7 @@ def mirror():
 
 
 def bare_root(build, suite=SUITE):
-    """The smallest Debian. A debootstrap that is killed must not leave /proc mounted in the build folder."""
+    """The smallest Debian. A debootstrap that is killed must not leave /proc mounted in the cache."""
     def fetch(folder):
         programs.run(["unshare", "--mount", "debootstrap", "--variant=minbase", suite, folder / "root", mirror()])
     return programs.fetched(build, f"debian-{suite}", suite, fetch) / "root"

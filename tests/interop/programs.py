@@ -1,14 +1,19 @@
-"""Third-party programs for tests and benchmarks. They are unpacked into the build folder and never installed, so this
+"""Third-party programs for tests and benchmarks. They are unpacked into the user's cache and never installed, so this
 needs no root and starts no service."""
 import fcntl
+import hashlib
 import os
 import pathlib
+import platform
 import re
 import shutil
 import subprocess
 import sys
+import time
 
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache").resolve() / "headroom/programs"
 FETCH_S_MAX = 300
+UNUSED_S_MAX = 7 * 24 * 3600
 
 
 def skip(why):
@@ -21,20 +26,30 @@ def run(command, **options):
     return subprocess.run(command, check=True, capture_output=True, text=True, timeout=FETCH_S_MAX, **options).stdout
 
 
-def fetched(build, name, wanted, fetch):
-    """BUILD/programs/NAME, filled by fetch(folder) unless it already holds what is wanted."""
-    folder = pathlib.Path(build).resolve() / "programs" / name
-    folder.parent.mkdir(exist_ok=True)
+def remove_unused(versions):
+    for stamp in list(versions.glob("*/fetched.txt")):
+        if time.time() - stamp.stat().st_mtime > UNUSED_S_MAX:
+            stamp.unlink()
+            shutil.rmtree(stamp.parent, ignore_errors=True)
+
+
+def fetched(_build, name, wanted, fetch):
+    """A folder that fetch(folder) has filled. All builds and checkouts share it, so do not write to it. Each text
+    `wanted` has its own, so that fetching one version leaves alone another that is in use."""
+    system = platform.machine(), platform.libc_ver()
+    folder = CACHE / name / hashlib.sha256(f"{system} {wanted}".encode()).hexdigest()[:16]
+    folder.parent.mkdir(parents=True, exist_ok=True)
     stamp = folder / "fetched.txt"
-    with open(f"{folder}.lock", "w", encoding="ascii") as lock:
+    with open(folder.parent / "lock", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not stamp.exists() or stamp.read_text() != wanted:
+        if not stamp.exists():
+            remove_unused(folder.parent)
             shutil.rmtree(folder, ignore_errors=True)
             try:
                 fetch(folder)
             except (OSError, subprocess.SubprocessError) as problem:
                 skip(f"{name} cannot be had: {problem}\n{getattr(problem, 'stderr', '')}")
-            stamp.write_text(wanted)
+        stamp.touch()
     return folder
 
 
@@ -75,4 +90,5 @@ def pypi(build, name, requirements):
     def fetch(folder):
         run([sys.executable, "-m", "venv", folder])
         run([folder / "bin" / "pip", "install", "-q", "--no-deps", "--only-binary", ":all:", "-r", requirements])
-    return fetched(build, name, pathlib.Path(requirements).read_text(encoding="utf-8"), fetch) / "bin"
+    pinned = pathlib.Path(requirements).read_text(encoding="utf-8")
+    return fetched(build, name, f"{sys.base_prefix} {platform.python_version()} {pinned}", fetch) / "bin"
