@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22)
-project(headroom VERSION 0.4.0 LANGUAGES C)
+project(headroom VERSION 0.5.0 LANGUAGES C)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
 include(GNUInstallDirs)

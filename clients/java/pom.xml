@@ -4,7 +4,7 @@
 
   <groupId>headroom</groupId>
   <artifactId>headroom-client</artifactId>
-  <version>0.4.0</version>
+  <version>0.5.0</version>
   <name>Headroom client</name>
   <description>The JVM client of Headroom, a rate limiter for APIs in several regions</description>
 
