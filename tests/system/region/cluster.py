@@ -1,9 +1,15 @@
 """A region of real nodes on loopback: each a headroomd with its own files, joined by gossip.
 
+As from `headroom init`, the nodes have TLS, tokens and the default deadlines. A test that needs something else asks for
+it with `omit` or `deadline`, and says why.
+
 Nodes end by their process id. Each cluster listens on a loopback address of its own, so that clusters that run at the
 same time do not take each other's ports."""
 import concurrent.futures
+import contextlib
+import http.client
 import itertools
+import json
 import os
 import random
 import re
@@ -17,7 +23,8 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib", "py"))
-import rpc  # noqa: E402  its folder is known only now
+import credentials  # noqa: E402  its folder is known only now
+import rpc  # noqa: E402
 
 START_S_MAX = 30
 SETTLE_S_MAX = 60
@@ -25,17 +32,29 @@ STOP_S_MAX = 40
 ANSWER_S_MAX = 20
 PARTITIONS = 4096
 
+ALL_DOORS = ("rpc", "http", "api", "grpc", "redis")
+SHIPPED_DOORS = ("rpc", "http", "api")
+
+# For `omit`: keys of the node file.
+CLIENT_SECURITY = ("auth", *(f"tls.{door}" for door in ALL_DOORS))
+ALL_SECURITY = ("cluster.tls", *CLIENT_SECURITY)
+
+# For `deadline`, in a test of counting: every answer must be the owner's, also if a busy machine delays the owner.
+# A test of what callers get while an owner is silent keeps the default.
+COUNTING_DEADLINE = "5s"
+
 
 def until(what, condition, seconds=SETTLE_S_MAX):
     """Asks again and again. Returns what the condition gave; fails where it never holds."""
-    end = time.monotonic() + seconds
+    begin = time.monotonic()
     while True:
         result = condition()
         if result:
             return result
-        if time.monotonic() >= end:
+        waited = time.monotonic() - begin
+        if waited >= seconds:
             raise AssertionError(f"not within {seconds} s: {what}")
-        time.sleep(0.02)
+        time.sleep(min(max(0.02, waited / 10), 0.2))  # asking costs a TLS handshake
 
 
 def start_all(nodes):
@@ -56,12 +75,8 @@ PORT_FIRST = 7001
 class Client(rpc.Client):
     """One connection to a node at any address."""
 
-    def __init__(self, host, port, timeout=ANSWER_S_MAX):
-        # pylint: disable-next=super-init-not-called
-        self.socket = socket.create_connection((host, port), timeout)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.data = b""
-        self.msgid = 0
+    def __init__(self, host, port, timeout=ANSWER_S_MAX, **security):
+        super().__init__(port, timeout, host, **security)
 
     def ask_all(self, calls):
         """Sends all (method, params) at once. The answers in the order of the calls: results, or rpc.Refused."""
@@ -106,7 +121,7 @@ class Pool:
                 assert ready, f"no answer within {ANSWER_S_MAX} s; {sum(left.values())} are missing"
                 for key, events in ready:
                     self.step(selector, key.data, events, unsent)
-                    for msgid, error, result in received(self.clients[key.data]):
+                    for msgid, error, result in self.clients[key.data].answers():
                         answers[places.pop((key.data, msgid))] = result if error is None else rpc.Refused(error)
                         left[key.data] -= 1
                     if left[key.data] == 0:
@@ -122,27 +137,54 @@ class Pool:
             if not unsent[which]:
                 selector.modify(client.socket, selectors.EVENT_READ, which)
         if events & selectors.EVENT_READ:
-            more = client.socket.recv(1 << 18)
-            if not more:
-                raise ConnectionResetError("the node has closed the connection")
-            client.data += more
-
-
-def received(client):
-    """The answers that have come in whole."""
-    at = 0
-    answers = []
-    try:
-        while True:
-            (_, msgid, error, result), at = rpc.unpack(client.data, at)
-            answers.append((msgid, error, result))
-    except rpc.Short:
-        client.data = client.data[at:]
-    return answers
+            client.receive()
 
 
 class Server:
     """What can be asked: has name, host, rpc_port, and log (a path); process, where it runs."""
+
+    omit = ()  # which of ALL_SECURITY its node file lacks
+
+    @property
+    def address(self):
+        return f"{self.host}:{self.rpc_port}"
+
+    def port(self, door):
+        return self.rpc_port + 1000 * ALL_DOORS.index(door)
+
+    def tls_context(self, door):
+        return None if f"tls.{door}" in self.omit else credentials.client_context()
+
+    def token(self, role="admin"):
+        return None if "auth" in self.omit else credentials.TOKENS[role]
+
+    def options(self):
+        """The options with which `headroom` reaches the node."""
+        tls = ["--tls-ca", credentials.ca()] if self.tls_context("rpc") else []
+        token = ["--token", self.token()] if self.token() else []
+        return ["--node", self.address, *tls, *token]
+
+    def variables(self):
+        """The same as environment variables."""
+        words = self.options()
+        return {"HEADROOM_" + name[2:].upper().replace("-", "_"): value for name, value in zip(words[::2], words[1::2])}
+
+    def connect(self, door):
+        return rpc.connect(self.host, self.port(door), ANSWER_S_MAX, self.tls_context(door))
+
+    def fetch(self, path, body=None, headers=None, door="http", method=None):
+        """One HTTP request with the token, by default a POST if it has a body. The response has its body as `text`."""
+        sent = {}
+        if self.token() and path.startswith("/v1/auth"):
+            sent["X-Headroom-Token"] = self.token("check")
+        elif self.token():
+            sent["Authorization"] = f"Bearer {self.token()}"
+        with contextlib.closing(http.client.HTTPConnection(self.host, self.port(door))) as connection:
+            connection.sock = self.connect(door)
+            connection.request(method or ("GET" if body is None else "POST"), path, body, sent | (headers or {}))
+            response = connection.getresponse()
+            response.text = response.read().decode()
+        return response
 
     def listens(self):
         assert self.process.poll() is None, f"{self.name} ended at its start:\n{self.read_log()[-3000:]}"
@@ -153,7 +195,7 @@ class Server:
             return False
 
     def client(self):
-        return Client(self.host, self.rpc_port)
+        return Client(self.host, self.rpc_port, context=self.tls_context("rpc"), token=self.token())
 
     def ask(self, method, **params):
         client = self.client()
@@ -175,7 +217,8 @@ class Node(Server):
         self.host = cluster.host
         self.rpc_port = PORT_FIRST + 2 * len(cluster.nodes)  # the cluster's host is its own
         self.gossip_port = self.rpc_port + 1
-        self.http_port = self.rpc_port + 1000
+        self.http_port, self.api_port, self.grpc_port, self.redis_port = map(self.port, ALL_DOORS[1:])
+        self.omit = cluster.omit
         self.gossip = f"tcp://{self.host}:{self.gossip_port}"
         self.data = os.path.join(cluster.folder, name)
         self.file = self.data + ".yaml"
@@ -185,25 +228,41 @@ class Node(Server):
         self.is_stopped = False
 
     def write(self, **changes):
-        """The node file. changes: what is other than in the cluster's other ones."""
+        """The node file. changes: what is other than in the cluster's other ones. With `standalone` the node has no
+        gossip, and `more` has further lines."""
         settings = {"cluster": self.cluster.name, "region": self.region, "secret_file": self.cluster.secret_file,
                     "join": self.cluster.seeds, "limits": self.cluster.limits_file, "deadline": self.cluster.deadline,
-                    "workers": self.cluster.workers, "advertise": {}, "counters": self.cluster.counters, **changes}
-        advertise = ", ".join(f'{key}: "{value}"' for key, value in settings["advertise"].items())
-        http = f', http: "{self.host}:{self.http_port}"' if settings.get("http") else ""
-        deadline = f", call_deadline: {settings['deadline']}" if settings["deadline"] else ""
-        layout = f", layout: {settings['layout']}" if "layout" in settings else ""
+                    "workers": self.cluster.workers, "advertise": {}, "counters": self.cluster.counters,
+                    "doors": self.cluster.doors, "layout": None, "standalone": False, "more": ""}
+        assert changes.keys() <= settings.keys(), changes
+        settings.update(changes)
+        identity = credentials.identity(self.host)
+        listen = {door: f"{self.host}:{self.port(door)}" for door in settings["doors"]}
+        tls = {door: identity for door in settings["doors"] if f"tls.{door}" not in self.omit}
+        cluster = [f"name: {settings['cluster']}"]
+        if not settings["standalone"]:
+            listen["gossip"] = self.gossip
+            cluster.append(f"join: {json.dumps(settings['join'])}")
+            if "cluster.tls" not in self.omit:
+                cluster.append(f"tls: {flow({'ca': credentials.ca(), **identity})}")
+        cluster.append(f"secret_file: {settings['secret_file']}")
+        if settings["deadline"]:
+            cluster.append(f"call_deadline: {settings['deadline']}")
+        if settings["layout"]:
+            cluster.append(f"layout: {settings['layout']}")
         lines = [f"node: {{name: {self.name}, region: {settings['region']}, data: {self.data}, "
                  f"workers: {settings['workers']}}}",
-                 f'listen: {{rpc: "{self.host}:{self.rpc_port}", gossip: "{self.gossip}"{http}}}',
-                 f"advertise: {{{advertise}}}" if advertise else "",
-                 f"cluster: {{name: {settings['cluster']}, join: {settings['join']}, "
-                 f"secret_file: {settings['secret_file']}{deadline}{layout}}}",
+                 f"listen: {flow(listen)}",
+                 f"advertise: {flow(settings['advertise'])}" if settings["advertise"] else "",
+                 f"cluster: {{{', '.join(cluster)}}}",
                  f"limits: {settings['limits']}",
                  f"memory: {{counters: {settings['counters']}, leases: 4k, log_blocks: 4k, reserved: 4k, global: 2k}}",
-                 "storage: {map_max: 1GiB}"]
+                 "storage: {map_max: 1GiB}",
+                 f"auth: {{tokens_file: {credentials.TOKENS_FILE}}}" if "auth" not in self.omit else "",
+                 f"tls: {flow(tls)}" if tls else "",
+                 settings["more"]]
         with open(self.file, "w", encoding="utf-8") as file:
-            file.write("\n".join(lines).replace("'", '"') + "\n")
+            file.write("\n".join(lines) + "\n")
 
     def start(self):
         with open(self.log, "ab") as log:
@@ -258,7 +317,11 @@ class Node(Server):
 class Cluster:
     """In a folder that is there. A context: its nodes are killed at the end."""
 
-    def __init__(self, build, folder, limits, size=3, region="eu", deadline="20ms", workers=1, counters="20k"):
+    def __init__(self, build, folder, limits, size=3, region="eu", deadline=None, workers=1, counters="20k",
+                 doors=SHIPPED_DOORS, omit=()):
+        assert set(omit) <= set(ALL_SECURITY), omit
+        self.omit = omit
+        self.doors = doors
         self.program = os.path.join(os.path.abspath(build), "headroomd")
         self.folder = folder
         self.name = "c" + secrets.token_hex(4)
@@ -322,15 +385,19 @@ class Cluster:
 
     def is_settled(self, nodes):
         try:
-            maps = [self.owners(node) for node in nodes]
-            parts = [node.ask("status")["cluster"] for node in nodes]
+            maps, parts = [], []
+            for node in nodes:
+                with contextlib.closing(node.client()) as client:
+                    maps.append(self.owners(client))
+                    parts.append(client.ask("status")["cluster"])
+                if not parts[-1]["has_lease"]:
+                    return False
         except (OSError, rpc.Refused):
             return False
         names = {node.name for node in nodes}
         owners = 1 if parts[0].get("layout") == "single-owner" else len(names)
         return (all(one == maps[0] for one in maps) and set(maps[0]) <= names and len(set(maps[0])) == owners and
-                [part["partitions_held"] for part in parts] == [maps[0].count(node.name) for node in nodes] and
-                all(part["has_lease"] for part in parts))
+                [part["partitions_held"] for part in parts] == [maps[0].count(node.name) for node in nodes])
 
     @staticmethod
     def owners(node):
@@ -342,6 +409,12 @@ class Cluster:
     @staticmethod
     def states(node):
         return {member["name"]: member["state"] for member in node.ask("members")["members"]}
+
+
+def flow(settings):
+    """A mapping as one line of YAML."""
+    return "{" + ", ".join(f"{key}: {flow(value) if isinstance(value, dict) else json.dumps(value)}"
+                           for key, value in settings.items()) + "}"
 
 
 def write_secret(path):

@@ -3,16 +3,11 @@ import asyncio
 import contextlib
 import itertools
 import multiprocessing
-import os
-import sys
 import time
 
 import cluster
 import regions
 import scrape
-
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "environment"))
-import fixtures  # noqa: E402  its folder is known only now
 
 PROXY_PORT_OFFSET = 2000
 POLL_S = 0.02
@@ -27,26 +22,17 @@ class World(regions.World):
     """The proxy has a process of its own, so that a busy test does not delay packets. A node dials from its region's
     address, so the proxy knows where a connection comes from."""
 
-    def __init__(self, build, folder, limits, names, delay_s=0.02, has_tls=False, **options):
+    def __init__(self, build, folder, limits, names, delay_s=0.02, **options):
         self.delay_s = delay_s
-        self.has_tls = has_tls
-        self.folder = folder
         self.is_dead = {pair: FORK.RawValue("b") for pair in itertools.product(names, names)}
         self.is_listening = FORK.Event()
         self.proxy = FORK.Process(target=lambda: asyncio.run(self.serve()), daemon=True)
-        super().__init__(build, folder, limits, names, **{"size": 1, "deadline": "1s", **options})
+        super().__init__(build, folder, limits, names, **{"size": 1, **options})
         self.all = [node for region in self.regions.values() for node in region.nodes]
 
     def write(self, node, weights=None):
         seeds = [address(other) for region in self.regions.values() for other in region.nodes]
-        node.write(http=True, join=seeds, advertise={"gossip": address(node)})
-        with open(node.file, "a", encoding="utf-8") as file:
-            file.write(f"regions: {{{', '.join(f'{name}: {{}}' for name in self.names)}}}\n")
-        if self.has_tls:
-            name = os.path.join(self.folder, f"{node.region}-{node.name}")
-            fixtures.certify(self.folder, os.path.basename(name))
-            fixtures.edit(node, "secret_file:",
-                          f"tls: {{ca: {self.folder}/ca.pem, certificate: {name}.pem, key: {name}.key}}, secret_file:")
+        super().write(node, weights, join=seeds, advertise={"gossip": address(node)})
 
     def __enter__(self):
         self.proxy.start()

@@ -1,24 +1,14 @@
 """Reads a node's /metrics."""
 import re
-import urllib.request
-
-import cluster
 
 SAMPLE = re.compile(r"headroom_(\w+)(?:\{(.*)\})? (\S+)")
 LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
-OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-
-
-def serve_metrics(node, more=""):
-    """Rewrites the file of a node that is not running yet. more: further lines of it."""
-    node.write(http=True)
-    with open(node.file, "a", encoding="utf-8") as file:
-        file.write(more)
 
 
 def text(node):
-    with OPENER.open(f"http://{node.host}:{node.http_port}/metrics", timeout=cluster.ANSWER_S_MAX) as page:
-        return page.read().decode()
+    page = node.fetch("/metrics")
+    assert page.status == 200, (page.status, page.text)
+    return page.text
 
 
 def unescape(value):

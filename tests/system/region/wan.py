@@ -35,14 +35,14 @@ class World(regions.World):
         self.settings = settings  # more lines of each node file
         self.stack = contextlib.ExitStack()
         folder = self.stack.enter_context(tempfile.TemporaryDirectory())
-        super().__init__(build, folder, limits, ("eu", "us"), size, deadline="1s", **options)
+        super().__init__(build, folder, limits, ("eu", "us"), size, **options)
         self.all = [node for region in self.regions.values() for node in region.nodes]
         self.file = os.path.join(folder, "links")
         self.chaos = os.path.join(build, "headroom-chaos")
         self.set(*faults)
 
     def write(self, node, weights=None):
-        scrape.serve_metrics(node, "regions: {eu: {}, us: {}}\n" + self.settings)
+        super().write(node, weights, more=self.settings)
 
     def set(self, *faults):
         """Lines of the links file, in the place of the earlier ones."""
