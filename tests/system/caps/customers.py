@@ -7,7 +7,6 @@ Settings are the defaults, except cluster.call_deadline: nine nodes share this m
 an owner's answer has the exact count. --defaults keeps that too, and checks only that every customer is served."""
 import argparse
 import collections
-import os
 import re
 import tempfile
 import time
@@ -120,15 +119,10 @@ def configure(world, options):
     if options.defaults:
         return
     for node in world.all:
-        path = os.path.join(world.folder, f"{node.name}.yaml")
-        with open(path, encoding="utf-8") as file:
-            text = file.read()
-        workers = options.workers if node.region == HOME else 1
-        text = text.replace("secret_file:", f"call_deadline: {options.deadline}, secret_file:")
-        text = text.replace(" data:", f" workers: {workers}, data:")
-        assert "call_deadline" in text and "workers" in text, text
-        with open(path, "w", encoding="utf-8") as file:
-            file.write(text + (f"memory: {{counters: {options.counters}}}\n" if options.counters else ""))
+        node.configure(node={"workers": options.workers if node.region == HOME else 1},
+                       cluster={"call_deadline": options.deadline})
+        if options.counters:
+            node.configure(memory={"counters": options.counters})
 
 
 def restart_in_turn(nodes, options):
@@ -178,7 +172,7 @@ def main():
     parser.add_argument("--customers", type=int, default=20000)
     parser.add_argument("--counters", help="memory.counters")
     parser.add_argument("--defaults", action="store_true")
-    parser.add_argument("--deadline", default="5s", help="cluster.call_deadline")
+    parser.add_argument("--deadline", default=cluster.COUNTING_DEADLINE, help="cluster.call_deadline")
     parser.add_argument("--workers", type=int, default=1)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:

@@ -1,16 +1,20 @@
 """Regions of real nodes on loopback that are far from one another: `headroom local --wan-delay` plans them and writes
-their files; what runs then are processes of this script, which may be killed, cut off and given wrong clocks."""
+their files; what runs then are processes of this script, which may be killed, cut off and given wrong clocks.
+Their files get the TLS and tokens that `headroom init` would write."""
 import contextlib
 import json
 import os
 import signal
 import subprocess
 import sys
-import urllib.request
+
+import yaml
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
 import cluster  # noqa: E402  its folder is known only now
+import credentials  # noqa: E402
 import regions  # noqa: E402
+import scrape  # noqa: E402
 
 END_S_MAX = 40
 
@@ -25,16 +29,38 @@ class Node(cluster.Server):
         host, port = plan["rpc"].rsplit(":", 1)
         self.host, self.rpc_port = host, int(port)
         self.log = os.path.join(world.folder, f"{self.name}.out")
-        self.http = plan["http"]
+        self.plan = plan
+        self.omit = world.omit
         self.process = None
+
+    def port(self, door):
+        return int(self.plan[door].rsplit(":", 1)[1])
+
+    def configure(self, **sections):
+        """Adds keys to sections of the node file."""
+        path = os.path.join(self.world.folder, f"{self.name}.yaml")
+        with open(path, encoding="utf-8") as file:
+            settings = yaml.safe_load(file)
+        for name, keys in sections.items():
+            settings.setdefault(name, {}).update(keys)
+        with open(path, "w", encoding="utf-8") as file:
+            yaml.safe_dump(settings, file)
+
+    def secure(self):
+        identity = credentials.identity(self.host)
+        if "cluster.tls" not in self.omit:
+            self.configure(cluster={"tls": {"ca": credentials.ca(), **identity}})
+        if self.token():
+            self.configure(auth={"tokens_file": credentials.TOKENS_FILE})
+        if tls := {door: dict(identity) for door in cluster.SHIPPED_DOORS if self.tls_context(door)}:
+            self.configure(tls=tls)
 
     def start(self):
         self.process = self.world.spawn("headroomd", "--config", f"{self.name}.yaml", log=self.name)
         cluster.until(f"{self.name} listens", self.listens)
 
     def metrics(self):
-        with urllib.request.urlopen(f"http://{self.http}/metrics", timeout=END_S_MAX) as answer:
-            lines = answer.read().decode().splitlines()
+        lines = scrape.text(self).splitlines()
         return {name: float(number) for name, _, number in (line.rpartition(" ") for line in lines if line[:1] != "#")}
 
     def kill(self):
@@ -46,7 +72,8 @@ class Node(cluster.Server):
 class World:
     """A context: all loads and processes end with it."""
 
-    def __init__(self, build, folder, limits, names=("ap", "eu", "us"), size=2, delay="80ms"):
+    def __init__(self, build, folder, limits, names=("ap", "eu", "us"), size=2, delay="80ms", deadline=None, omit=()):
+        self.omit = omit
         self.build = os.path.abspath(build)
         self.folder = os.path.join(folder, "cluster")
         self.names = names
@@ -56,6 +83,10 @@ class World:
         self.set_limits(limits)
         self.plan = self.make_plan(size, delay)
         self.all = [Node(self, plan) for plan in self.plan]
+        for node in self.all:
+            node.secure()
+            if deadline:
+                node.configure(cluster={"call_deadline": deadline})
 
     def set_limits(self, limits):
         with open(self.limits_file, "w", encoding="utf-8") as file:

@@ -7,11 +7,11 @@ offered and admitted, the cap, and what was used of it.
 Exit status: 0 the cap held and was used; 1 not."""
 import argparse
 import tempfile
-import threading
 import time
 
 import far
 import regions
+from background import background
 
 ROW = "{:38} {:>9} {:>10} {:>7} {:>8} {:>9} {:>6}"
 
@@ -35,13 +35,11 @@ class Run:
     def phase(self, what, offered, seconds, least=0.0, during=None, route="rate"):
         """offered: requests a second by region. least: of the cap is to be used."""
         loads = [regions.Load(self.world, name, {"route": route}, rate) for name, rate in offered.items()]
-        fault = threading.Thread(target=during, daemon=True) if during else None
         begin = time.monotonic()
-        for one in loads + ([fault] if fault else []):
-            one.start()
-        time.sleep(seconds)
-        if fault:
-            fault.join()
+        for load in loads:
+            load.start()
+        with background(during or (lambda: None)):
+            time.sleep(seconds)
         for load in loads:
             load.end()
         lasted = time.monotonic() - begin
@@ -110,7 +108,7 @@ class Run:
         for part in ("share", "reserve", "lent", "borrowed"):
             if not all(f'headroom_global_{part}{{limit="units"}}' in one for one in metrics):
                 self.failures.append(f"a node has no headroom_global_{part}")
-        shown = self.world.headroom("top", "--once", "--node", f"{self.world.all[0].host}:{self.world.all[0].rpc_port}")
+        shown = self.world.headroom("top", "--once", *self.world.all[0].options())
         if not all(text in shown for text in ("global limit", "\nunits ", "other regions:")):
             self.failures.append("top shows no global limits")
         if not spent <= counted <= self.units:

@@ -305,7 +305,8 @@ def main():
     build, plan = os.path.abspath(sys.argv[1]), PLANS[sys.argv[2]]
     print(f"{', '.join(plan.link.faults)}; {plan.checks_per_s} checks a second on {plan.keys} keys for {plan.load_s} s",
           flush=True)
-    with wan.World(build, LIMITS, 3, plan.link.faults, counters=QUOTAS_PER_KEY * plan.keys + 20_000) as world:
+    with wan.World(build, LIMITS, 3, plan.link.faults, counters=QUOTAS_PER_KEY * plan.keys + 20_000,
+                   deadline=cluster.COUNTING_DEADLINE) as world:
         trial = Trial(build, plan, world)
         trial.run()
     if trial.violated:

@@ -1,6 +1,5 @@
 """Loose caps on three regions of real nodes with two workers each, 40 ms apart. Waits for conditions, not for times."""
 import os
-import pathlib
 import signal
 import sys
 import tempfile
@@ -42,11 +41,10 @@ class Loose(case.Case):
     def setUpClass(cls):
         folder = cls.enterClassContext(tempfile.TemporaryDirectory())
         limits = [*map(limit, RULES), limit("quota", "whole-", on_partition="whole")]
-        cls.world = far.World(case.OPTIONS.build, folder, f"limits: {limits}\n", delay="40ms")
+        cls.world = far.World(case.OPTIONS.build, folder, f"limits: {limits}\n", delay="40ms",
+                              deadline=cluster.COUNTING_DEADLINE)
         for node in cls.world.all:
-            file = pathlib.Path(cls.world.folder, f"{node.name}.yaml")
-            text = file.read_text(encoding="utf-8").replace(" data:", " workers: 2, data:")
-            file.write_text(text.replace(" join:", " call_deadline: 1s, join:"), encoding="utf-8")
+            node.configure(node={"workers": 2})
         cls.enterClassContext(cls.world)
 
     def setUp(self):

@@ -2,13 +2,10 @@
 import collections
 import itertools
 import os
-import pathlib
 import signal
 import sys
 import threading
 import time
-import urllib.error
-import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
 import case
@@ -35,11 +32,7 @@ class Regions(case.Case):
     def setUp(self):
         super().setUp()
         self.world = far.World(case.OPTIONS.build, self.folder, f"limits: {list(self.LIMITS)}\n", size=self.SIZE,
-                               delay="40ms")
-        for node in self.world.all:  # a busy machine must not make an owner look silent
-            file = pathlib.Path(self.world.folder, f"{node.name}.yaml")
-            file.write_text(file.read_text(encoding="utf-8").replace(" join:", " call_deadline: 1s, join:"),
-                            encoding="utf-8")
+                               delay="40ms", deadline=cluster.COUNTING_DEADLINE)
         self.enterContext(self.world)
         self.addCleanup(self.assert_none_has_ended)
         self.await_links()
@@ -211,11 +204,8 @@ class Presumed(Regions):
         self.assertEqual(self.admitted("eu", "ann", 400), 334)
         for node, peek in itertools.product((0, 1), (False, True)):
             self.assert_presumed(self.ask("eu", [check("api_key", "ann", peek=peek)], node)[0])
-        api = next(plan["api"] for plan in self.world.plan if plan["region"] == "eu")
-        with self.assertRaises(urllib.error.HTTPError) as denial:
-            urllib.request.urlopen(urllib.request.Request(f"http://{api}/v1/auth", headers={"X-Api-Key": "ann"}),
-                                   timeout=far.END_S_MAX)
-        self.assertEqual((denial.exception.code, denial.exception.headers["Retry-After"]), (429, "2"))
+        denial = self.world.nodes("eu")[0].fetch("/v1/auth", headers={"X-Api-Key": "ann"}, door="api")
+        self.assertEqual((denial.status, denial.headers["Retry-After"]), (429, "2"))
 
         denied = 0
         while denied < 10:  # at 70 % of the rate at most

@@ -4,15 +4,14 @@ import os
 import re
 import sys
 import time
-import urllib.request
 
-for folder in "region", "upgrade", "environment":
+for folder in "region", "upgrade":
     sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder))
 import case
 import cluster
-import fixtures
 import regions
 import releases
+import scrape
 import wall_clock
 
 LIMITS = """lists: {banned: {values: []}}
@@ -35,28 +34,20 @@ def clock_problems(node):
     return [problem["what"] for problem in node.ask("status")["problems"] if problem["kind"] == "clock_wrong"]
 
 
-def metrics(node):
-    with urllib.request.urlopen(f"http://{node.host}:{node.http_port}/metrics", timeout=cluster.ANSWER_S_MAX) as page:
-        return page.read().decode()
-
-
 class Regions(case.Case):
-    def start(self, names=("eu", "us"), size=1, has_tls=False, old=(), offsets_s=None, workers=1):
+    def start(self, names=("eu", "us"), size=1, old=(), offsets_s=None, workers=1):
         """Each region has a real clock of its own, in `clocks`."""
-        world = regions.World(case.OPTIONS.build, self.folder, LIMITS, names, size, deadline="2s", workers=workers)
+        world = regions.World(case.OPTIONS.build, self.folder, LIMITS, names, size,
+                              deadline=cluster.COUNTING_DEADLINE, workers=workers)
         self.world = self.enterContext(world)
         self.clocks = {name: wall_clock.WallClock(case.OPTIONS.build, self.folder, (offsets_s or {}).get(name, 0))
                        for name in names}
-        fixtures.certify(self.folder, "node")
-        tls = f"tls: {{ca: {self.folder}/ca.pem, certificate: {self.folder}/node.pem, key: {self.folder}/node.key}}, "
         for name, region in world.regions.items():
             if name in old:
                 releases.install(region, releases.released("level-five"))
             for node in region.nodes:
                 node.environment = self.clocks[name].environment
-                fixtures.edit(node, "listen: {", f'chaos: true\nlisten: {{http: "{node.host}:{node.http_port}", ')
-                if has_tls:
-                    fixtures.edit(node, "secret_file:", tls + "secret_file:")
+                world.write(node, more="chaos: true")
         world.start()
         self.eu, self.us = world.nodes("eu")[0], world.nodes("us")[0]
 
@@ -180,10 +171,10 @@ class Steps(Regions):
         self.start(("ap", "eu", "us"), offsets_s={"us": -300})
         self.await_report(self.eu, "The clocks of the region us are (299|300) s behind the time of eu")
         self.await_report(self.us, r"region us is (299|300) s behind the clocks of \w+, and agrees with no other")
-        cluster.until("eu has heard the clock of ap", lambda: 'clock_region="ap"' in metrics(self.eu))
+        cluster.until("eu has heard the clock of ap", lambda: 'clock_region="ap"' in scrape.text(self.eu))
         self.assertEqual(len(clock_problems(self.eu) + clock_problems(self.us)), 2)
-        self.assertRegex(metrics(self.eu), r'\nheadroom_region_clock_off_seconds\{clock_region="us"\} (299|300)\n')
-        self.assertIn('\nheadroom_region_clock_off_seconds{clock_region="ap"} 0\n', metrics(self.eu))
+        self.assertRegex(scrape.text(self.eu), r'\nheadroom_region_clock_off_seconds\{clock_region="us"\} (299|300)\n')
+        self.assertIn('\nheadroom_region_clock_off_seconds{clock_region="ap"} 0\n', scrape.text(self.eu))
         cluster.until("it is logged", lambda: re.search("clock_wrong.* clock_region=us behind_s=", self.eu.read_log()))
 
         self.step_real_clock("us", 0)
@@ -200,12 +191,12 @@ class Larger(Regions):
         self.start(size=3, workers=2)
         self.check_that_steps_of_all_nodes_are_in_force_at_once()
 
-    def test_a_step_changes_nothing_in_regions_of_three_with_tls(self):
-        self.start(size=3, has_tls=True)
+    def test_a_step_changes_nothing_in_regions_of_three(self):
+        self.start(size=3)
         self.check_that_a_step_changes_nothing(self.step_by_rpc)
 
-    def test_a_step_of_the_real_clock_changes_nothing_with_tls(self):
-        self.start(size=3, has_tls=True)
+    def test_a_step_of_the_real_clock_changes_nothing_in_regions_of_three(self):
+        self.start(size=3)
         self.check_that_a_step_changes_nothing(self.step_real_clock)
 
     def test_a_node_that_restarts_during_a_step_keeps_the_time_and_the_bans(self):

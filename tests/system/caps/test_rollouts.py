@@ -31,7 +31,7 @@ class Regions(case.Case):
     def plan(self, files, size=1, workers=1):
         """A region for each of the limits files, which is its own. No node runs yet."""
         world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, "", tuple(files), size,
-                                                deadline="5s", workers=workers))
+                                                deadline=cluster.COUNTING_DEADLINE, workers=workers))
         for name, region in world.regions.items():
             region.limits_file = os.path.join(region.folder, "limits.yaml")
             region.set_limits(files[name])

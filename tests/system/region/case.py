@@ -7,12 +7,14 @@
 node, where a test does not say. --single-owner: the tests of ../operations use that layout, and the node that a test
 singles out has this role."""
 import argparse
+import contextlib
 import random
 import tempfile
 import time
 import unittest
 
 import cluster
+from background import background
 
 OPTIONS = argparse.Namespace()
 
@@ -51,6 +53,22 @@ class Case(unittest.TestCase):
         pool = cluster.Pool(nodes)
         self.addCleanup(pool.close)
         return pool
+
+    @contextlib.contextmanager
+    def starved(self, nodes, pauses, pause_s, running_s):
+        """Pauses each node so many times, for a time in the range `pause_s`. Gives a function that tells whether all
+        pauses are over."""
+        def starve(node, lengths_s):
+            for seconds in lengths_s:
+                node.pause()
+                time.sleep(seconds)
+                node.resume()
+                time.sleep(running_s)
+
+        with contextlib.ExitStack() as threads:
+            plans = [(node, [self.dice.uniform(*pause_s) for _ in range(pauses)]) for node in nodes]
+            starvers = [threads.enter_context(background(starve, *plan)) for plan in plans]
+            yield lambda: all(starver.done() for starver in starvers)
 
     @staticmethod
     def times(short, long):

@@ -305,6 +305,7 @@ class Node(Server):
         assert status == 0, f"{self.name}, told to stop, ended with status {status}:\n{self.read_log()[-3000:]}"
 
     def pause(self):
+        assert self.process.poll() is None, f"{self.name} has ended before its pause:\n{self.read_log()[-3000:]}"
         self.process.send_signal(signal.SIGSTOP)
         self.is_stopped = True
 

@@ -1,4 +1,4 @@
-"""Waits until nodes that nobody asks have stopped writing and reporting. They must serve metrics."""
+"""Waits until nodes that nobody asks have stopped writing and reporting."""
 import time
 
 import scrape

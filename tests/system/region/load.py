@@ -6,13 +6,11 @@ twice by asking twice. Every fourth only looks, at two counters, which mostly ar
 needs both owners."""
 import bisect
 import collections
+import concurrent.futures
 import random
 import selectors
-import socket
 import threading
 import time
-
-import cluster
 
 WIDE, TIGHT = "wide", "tight"  # limits: one that nobody exhausts, one that always denies some
 OTHER = "other"   # one that is only looked at
@@ -58,6 +56,7 @@ class Link:
     def __init__(self, node):
         self.node = node
         self.client = None
+        self.opening = None  # the future of a new client
         self.next_try = 0
         self.under_way = {}  # by msgid
 
@@ -95,6 +94,7 @@ class Load(threading.Thread):
         self.began = self.ended = time.monotonic()
         self.phases = [Phase("steady")]
         self.selector = selectors.DefaultSelector()
+        self.openers = concurrent.futures.ThreadPoolExecutor()  # a handshake must not hold up the other nodes
         self.number = 0
         self.is_over = threading.Event()
         self.failure = None
@@ -120,6 +120,9 @@ class Load(threading.Thread):
 
     def run(self):
         try:
+            for link in self.links:
+                link.client = link.node.client()
+                self.selector.register(link.client.socket, selectors.EVENT_READ, link)
             self.began = time.monotonic()
             self.drive()
             self.drain()
@@ -158,9 +161,13 @@ class Load(threading.Thread):
                 self.ask_again(request)
 
     def connect(self, link, now):
+        link.opening = link.opening or self.openers.submit(link.node.client)
+        if not link.opening.done():
+            return
+        opened, link.opening = link.opening, None
         link.next_try = now + RECONNECT_S
         try:
-            link.client = link.node.client()
+            link.client = opened.result()
             self.selector.register(link.client.socket, selectors.EVENT_READ, link)
         except OSError:
             link.client = None
@@ -204,15 +211,12 @@ class Load(threading.Thread):
 
     def receive(self, link):
         try:
-            more = link.client.socket.recv(1 << 18)
-        except (OSError, socket.timeout):
-            more = b""
-        if not more:
+            link.client.receive()
+        except OSError:
             for lost in self.drop(link):
                 self.ask_again(lost)
             return
-        link.client.data += more
-        for msgid, error, result in cluster.received(link.client):
+        for msgid, error, result in link.client.answers():
             request = link.under_way.pop(msgid)
             if request.is_answered:
                 continue

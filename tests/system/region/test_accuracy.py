@@ -8,7 +8,6 @@ import collections
 import concurrent.futures
 import contextlib
 import itertools
-import pathlib
 import threading
 import time
 
@@ -92,11 +91,10 @@ class Accuracy(Usage):
         super().setUp()
         self.requests, self.outcomes, self.incidents, self.numbers = [], [], [], itertools.count()
         self.shift_s = 0
-        self.cluster = self.region(LIMITS, deadline=None, counters="1M")
+        self.cluster = self.region(LIMITS, counters="1M")
         self.nodes = self.cluster.nodes
         for node in self.nodes:
-            file = pathlib.Path(node.file)
-            file.write_text(file.read_text("utf-8") + "chaos: true\n", "utf-8")
+            node.write(more="chaos: true")
         self.cluster.start()
         self.await_rest()
 

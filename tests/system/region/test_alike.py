@@ -142,7 +142,7 @@ class Alike(case.Case):
                 self.fail("\n".join(map(json.dumps, limits + requests)) + difference)
 
     def start(self, file, nodes, workers):
-        region = self.region(file, nodes, workers=workers, deadline="5s").start()
+        region = self.region(file, nodes, workers=workers, deadline=cluster.COUNTING_DEADLINE).start()
         return Limiter(self.pool(region.nodes * CONNECTIONS).clients, self.pool(region.nodes).clients,
                        self.dice.random())
 

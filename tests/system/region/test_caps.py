@@ -6,6 +6,7 @@ import subprocess
 import time
 
 import case
+import cluster
 import regions
 import rpc
 
@@ -154,7 +155,7 @@ class Caps(case.Case):
 
     def test_a_bucket_that_fills_slowly_begins_full_and_goes_with_its_partition(self):
         """A token comes in every five minutes here: whoever forgot what a bucket holds would deny for hours."""
-        world = self.world(deadline="5s")
+        world = self.world(deadline=cluster.COUNTING_DEADLINE)
         first = self.left_of_slow(world, 10)
         self.assertEqual(set(first.values()), {SLOW_HOME - 10})
         for name in world.names:
@@ -195,8 +196,7 @@ class Caps(case.Case):
         self.assertFalse(all(regions.caps_of(node)["adopted"] and regions.caps_of(node)["epoch"] == 2
                              for name in left for node in world.nodes(name)))
         node = world.nodes("eu")[0]
-        command = [os.path.join(case.OPTIONS.build, "headroom"), "region", "remove", "us", "--node",
-                   f"{node.host}:{node.rpc_port}"]
+        command = [os.path.join(case.OPTIONS.build, "headroom"), "region", "remove", "us", *node.options()]
         refused = subprocess.run(command, capture_output=True, text=True, check=False)
         self.assertEqual(refused.returncode, 2, refused.stderr)  # without --lost
         regions.cluster.until("us is dead", lambda: all(

@@ -3,8 +3,6 @@
 For each change it prints what was asked and admitted, the requests without an answer, the longest pause of any counter
 (nobody who owns it answered), and the decisions made without the counter's owner."""
 import time
-import urllib.error
-import urllib.request
 
 import case
 import cluster
@@ -138,24 +136,16 @@ class Changes(case.Case):
 
 
 def is_ready(node):
-    try:
-        with urllib.request.urlopen(f"http://{node.host}:{node.http_port}/readyz", timeout=20) as answer:
-            return answer.status == 200
-    except urllib.error.HTTPError as refusal:
-        assert refusal.code == 503, refusal
-    except urllib.error.URLError:
-        pass  # it does not listen yet
-    return False
+    status = node.fetch("/readyz").status
+    assert status in (200, 503), status
+    return status == 200
 
 
 class Readiness(case.Case):
     """Who restarts nodes in turn waits for this before the next."""
 
     def begin(self):
-        region = self.region(load.limits("periodic"))
-        for node in region.nodes:
-            node.write(http=True)
-        return region.start()
+        return self.region(load.limits("periodic")).start()
 
     def test_a_node_that_was_started_is_ready_once_it_has_its_part(self):
         region = self.begin()

@@ -24,7 +24,7 @@ class Clocks(case.Case):
             node.start()
 
     def spent_region(self, size, cost=1000, **settings):
-        region = self.region(LIMITS, size=size, deadline="2s")
+        region = self.region(LIMITS, size=size, deadline=cluster.COUNTING_DEADLINE)
         for node in region.nodes:
             node.write(**settings)
             with open(node.file, "a", encoding="utf-8") as file:

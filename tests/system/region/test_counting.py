@@ -18,7 +18,7 @@ SHAPES = {
 }
 # How the load is spread: the weights of the three nodes.
 SPREADS = {"at one node": (1, 0, 0), "evenly": (1, 1, 1), "mostly at one": (18, 1, 1), "at two": (0, 1, 1)}
-PATIENT = {"deadline": "5s"}  # nothing is decided without a counter's owner only because the machine is busy
+PATIENT = {"deadline": cluster.COUNTING_DEADLINE}
 
 COUNTERS = 12  # limits that each request touches
 KEYS = 4       # values of each limit's key: counters of it
@@ -200,7 +200,7 @@ class Connections(case.Case):
     @staticmethod
     def spent_alike(region, attributes):
         rows = [case.remaining(region.nodes[0], {name: value}) for name, value in attributes.items()]
-        return len(set(rows)) == 1
+        return len(set(rows)) == 1 and rows[0] < 100_000
 
 
 if __name__ == "__main__":

@@ -1,5 +1,4 @@
 """Prepaid credits, and a week with an anchor day, on real nodes: through restarts, a failover and a split."""
-import http.client
 import os
 import pathlib
 import re
@@ -45,7 +44,7 @@ def edit(node, pattern, replacement, new_line):
 
 def prints(node, *arguments, status=0):
     program = os.path.join(case.OPTIONS.build, "headroom")
-    done = subprocess.run([program, *arguments, "--node", f"{node.host}:{node.rpc_port}"], check=False, text=True,
+    done = subprocess.run([program, *arguments, *node.options()], check=False, text=True,
                           capture_output=True, timeout=30)
     assert done.returncode == status, done
     return done.stdout
@@ -57,7 +56,7 @@ class Credits(case.Case):
                          (False, -1, -1), answer)
 
     def test_a_spent_balance_outlasts_a_restart_and_a_failover(self):
-        region = self.region(case.limits_file(CREDITS, WEEKLY), deadline="2s").start()
+        region = self.region(case.limits_file(CREDITS, WEEKLY), deadline=cluster.COUNTING_DEADLINE).start()
         first, second, third = region.nodes
         ends_s = (int(time.time()) // DAY_S + 3) * DAY_S
         team = {"team": "t", "day": time.strftime("%a", time.gmtime(ends_s))}
@@ -130,8 +129,7 @@ class Credits(case.Case):
         guide = GUIDE.read_text(encoding="utf-8").partition("## Prepaid credits")[2].partition("\n## ")[0]
         region = self.region(re.search(r"```yaml\n(.*?)```", guide, re.DOTALL)[1], size=1)
         node, = region.nodes
-        node.write(http=True)
-        edit(node, " http:", " api:", "api: {x_ratelimit_headers: true, attributes: {customer: X-Customer}}")
+        node.write(more="api: {x_ratelimit_headers: true, attributes: {customer: X-Customer}}")
         region.start()
         commands = re.findall(r"(?m)^    \$ headroom (.*)\n(?:    (?!\$)(.*)\n)?", guide)
         self.assertGreaterEqual(len(commands), 4)
@@ -141,10 +139,7 @@ class Credits(case.Case):
                 self.assertTrue(node.ask("check", attributes={"customer": "acme"}, cost=700)["allowed"])
 
         def headers():
-            connection = http.client.HTTPConnection(node.host, node.http_port, timeout=30)
-            self.addCleanup(connection.close)
-            connection.request("GET", "/v1/auth", headers={"X-Customer": "acme"})
-            response = connection.getresponse()
+            response = node.fetch("/v1/auth", headers={"X-Customer": "acme"}, door="api")
             return response.status, *map(response.getheader, ("RateLimit-Policy", "RateLimit", "X-RateLimit-Reset",
                                                               "Retry-After"))
         self.assertTrue(node.ask("check", attributes={"customer": "acme"}, cost=499)["allowed"])

@@ -12,7 +12,6 @@ import case
 import cluster
 import gossip_links
 import regions
-import scrape
 import wan
 
 EIGHT = ("af", "ap", "ca", "eu", "me", "oc", "sa", "us")
@@ -47,7 +46,8 @@ class Case(case.Case):
         """old: the regions that run release 0.3.0."""
         folder = tempfile.mkdtemp(dir=self.folder)
         released = os.environ.get("HEADROOM_RELEASED_BUILD") or os.path.join(case.OPTIONS.build, "..", "released")
-        with gossip_links.World(case.OPTIONS.build, folder, LIMITS, names, **options) as self.world:
+        with gossip_links.World(case.OPTIONS.build, folder, LIMITS, names, deadline=cluster.COUNTING_DEADLINE,
+                                **options) as self.world:
             for name in old:
                 self.world.regions[name].program = os.path.join(released, "level-five", "headroomd")
             self.world.start()
@@ -103,15 +103,13 @@ class Case(case.Case):
                 for labels, value in self.world.metrics(name).find("link_down") if value == 1}
 
     def await_health(self):
-        """The certificates of tests last for two days."""
-        cluster.until("no node has another problem",
-                      lambda: all(set(problems(node)) <= {"certificate_expiring"} for node in self.world.all))
+        cluster.until("no node has a problem", lambda: not any(map(problems, self.world.all)))
 
 
 class EightRegions(Case):
     def status(self, region, *options):
         node = self.node(region)
-        command = [os.path.join(case.OPTIONS.build, "headroom"), "status", "--node", f"{node.host}:{node.rpc_port}"]
+        command = [os.path.join(case.OPTIONS.build, "headroom"), "status", *node.options()]
         return subprocess.run([*command, *options], check=False, stdout=subprocess.PIPE, text=True).stdout
 
     def test_quotas_hold_and_the_link_is_named(self):
@@ -187,11 +185,12 @@ class ThreeNodesEach(Case):
         self.await_health()
         for load in loads:
             load.end()
+            self.assertGreater(len(load.admitted), RATE)
         self.assertLessEqual(regions.peak([one for load in loads for one in load.admitted], RATE), RATE)
 
 
-class Tls(ThreeNodesEach):
-    OPTIONS = {"has_tls": True}
+class Cleartext(ThreeNodesEach):
+    OPTIONS = {"omit": cluster.ALL_SECURITY}  # as nodes that are configured by hand
 
 
 class OtherFaults(Case):
@@ -216,8 +215,8 @@ class OtherFaults(Case):
         self.enterContext(self.running(THREE))
         self.cut_both_ways()
         node = self.node("eu")
-        with scrape.OPENER.open(f"http://{node.host}:{node.http_port}/dashboard/activity/0") as page:
-            [own] = [member for member in json.load(page)["members"] if member["region"] == "eu"]
+        page = node.fetch("/dashboard/activity/0")
+        [own] = [member for member in json.loads(page.text)["members"] if member["region"] == "eu"]
         self.assertIn("link_down", [problem["kind"] for problem in own["status"]["problems"]])
 
 
@@ -290,6 +289,7 @@ class Figures(Case):
             end = time.monotonic()
         excess = sum(begin <= at < end for load in loads for _, at in load.admitted) / (RATE * (end - begin))
         print(f"{len(names)} regions admit {excess:.2f} times the rate")
+        self.assertGreater(excess, 0.5)
         return excess
 
     def test_what_a_flapping_link_costs(self):

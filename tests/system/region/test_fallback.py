@@ -15,8 +15,7 @@ LIMITS = case.limits_file(
 class Fallback(case.Case):
     def setUp(self):
         super().setUp()
-        # With the default deadline, a busy machine can make the standby look silent too.
-        self.nodes = self.region(LIMITS, deadline="20ms" if case.OPTIONS.strict else "250ms").start().nodes
+        self.nodes = self.region(LIMITS).start().nodes
 
     def ask(self, nodes, requests):
         """Each request at each of the nodes, all at once."""

@@ -34,7 +34,7 @@ def ask(node, kind, key, **params):
 class FirstUse(case.Case):
     def setUp(self):
         super().setUp()
-        self.cluster = self.region(LIMITS, deadline="2s").start()
+        self.cluster = self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE).start()
         self.nodes = self.cluster.nodes
 
     def assert_spent(self, node, opened):
@@ -49,7 +49,7 @@ class FirstUse(case.Case):
     def headroom(self, command):
         node = self.nodes[0]
         subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), command, os.path.join(self.folder, "backup"),
-                        "--node", f"{node.host}:{node.rpc_port}"], check=True, stdout=subprocess.DEVNULL, timeout=60)
+                        *node.options()], check=True, stdout=subprocess.DEVNULL, timeout=60)
 
     def test_a_spent_window_keeps_its_end_through_every_move(self):
         first, second, third = self.nodes

@@ -4,7 +4,6 @@ import contextlib
 import case
 import cluster
 import idle
-import scrape
 
 KEYS = 500
 QUOTA = 1_000_000
@@ -23,10 +22,7 @@ class Idle(case.Case):
         return {QUOTA - answer["limits"][0]["remaining"] for answer in answers}
 
     def test_after_a_clean_restart(self):
-        region = self.region(LIMITS, deadline="5s")
-        for node in region.nodes:
-            scrape.serve_metrics(node)
-        region.start()
+        region = self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE).start()
         self.ask_for_all(region.nodes[0], 1)
         cluster.until("each counter has a copy", lambda: counters(region.nodes) == 2 * KEYS)
         region.nodes[2].stop()

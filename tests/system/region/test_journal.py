@@ -27,13 +27,12 @@ class Journal(Usage):
 
     def start_in_the_evening(self, *limits):
         self.shift_s = EVENING_S - int(time.time())
-        self.cluster = self.region(case.limits_file(*limits), deadline=None, counters="1M")
+        self.cluster = self.region(case.limits_file(*limits), counters="1M")
         self.links = links.Links(self.cluster)
         self.addCleanup(self.links.close)
         for node in self.cluster.nodes:
             file = pathlib.Path(node.file)
-            http = f'listen: {{http: "{node.host}:{node.http_port}", '
-            file.write_text(file.read_text("utf-8").replace("listen: {", http) + "chaos: true\n", "utf-8")
+            file.write_text(file.read_text("utf-8") + "chaos: true\n", "utf-8")
             self.launch(node)
         self.cluster.settle()
         self.await_rest()

@@ -1,6 +1,4 @@
 """The single-owner layout on real nodes: failover, memory, /ownerz, and a change of the layout."""
-import contextlib
-import http.client
 import shutil
 
 import case
@@ -11,9 +9,7 @@ FILE = case.limits_file(f"name: spend, key: [user], quota: {QUOTA}/year")
 
 
 def probe(node, path):
-    with contextlib.closing(http.client.HTTPConnection(node.host, node.http_port, timeout=30)) as connection:
-        connection.request("GET", path)
-        return connection.getresponse().status
+    return node.fetch(path).status
 
 
 def problems(node):
@@ -26,9 +22,9 @@ def counters(node):
 
 class Layout(case.Case):
     def start(self, layout, users, size=3, pool="2400"):
-        self.nodes = self.region(FILE, size, deadline="5s", counters=pool)
+        self.nodes = self.region(FILE, size, deadline=cluster.COUNTING_DEADLINE, counters=pool)
         for node in self.nodes.nodes:
-            node.write(layout=layout, http=True)
+            node.write(layout=layout)
         self.nodes.start()
         self.wait_until_ready()
         self.users = users
@@ -95,7 +91,7 @@ class Layout(case.Case):
         for node in region.nodes:
             self.assertEqual({each.ask("status")["cluster"]["layout"] for each in region.nodes}, {"spread"})
             node.stop()
-            node.write(layout="single-owner", http=True)
+            node.write(layout="single-owner")
             node.start()
             region.settle()
             wanted = [[] if node is region.nodes[-1] else ["layout_differs"]] * 3
@@ -107,7 +103,7 @@ class Layout(case.Case):
         def restart(nodes, **settings):
             for node in nodes:
                 node.stop()
-                node.write(layout="single-owner", http=True, **settings)
+                node.write(layout="single-owner", **settings)
                 node.start()
                 region.settle()
 

@@ -11,7 +11,7 @@ FILE = case.limits_file(f"name: spend, key: [user], algorithm: quota, quota: {QU
                         f"name: sure, key: [sure], algorithm: quota, quota: {QUOTA}/year, durability: reserved",
                         "name: hold, key: [job], algorithm: concurrency, slots: 10, ttl: 1h")
 USERS = [f"u{i}" for i in range(40)]
-PATIENT = {"deadline": "5s"}
+PATIENT = {"deadline": cluster.COUNTING_DEADLINE}
 FLUSHED_S = 1.0  # more than the flush interval and the commit behind it
 
 

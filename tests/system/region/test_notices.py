@@ -74,13 +74,13 @@ def add_settings(nodes, audit="{admitted: 0%, denied: 0%}", more=""):
 
 class Notices(case.Case):
     def start(self, size=3, audit="{admitted: 0%, denied: 0%}", **options):
-        region = self.region(LIMITS, size, deadline="1s", **options)
+        region = self.region(LIMITS, size, deadline=cluster.COUNTING_DEADLINE, **options)
         add_settings(region.nodes, audit)
         return region.start()
 
     def command(self, node, *options):
         program = os.path.join(case.OPTIONS.build, "headroom")
-        return [program, "audit", "--node", f"{node.host}:{node.rpc_port}", *options]
+        return [program, "audit", *node.options(), *options]
 
     def spawn(self, command, **options):
         process = self.enterContext(subprocess.Popen(command, **options))
@@ -234,7 +234,7 @@ class Notices(case.Case):
         nodes = region.nodes
         alone, listed, errors = (pathlib.Path(self.folder, name) for name in ("alone", "listed", "errors"))
         follow = self.command(nodes[0], "--follow", "--json", "--warnings")
-        with_list = [*follow[:3], ",".join(f"{node.host}:{node.rpc_port}" for node in nodes), *follow[4:]]
+        with_list = [*follow[:3], ",".join(node.address for node in nodes), *follow[4:]]
         with alone.open("wb") as out, errors.open("wb") as error_out, listed.open("wb") as listed_out:
             self.spawn(follow, stdout=out, stderr=error_out)
             self.spawn(with_list, stdout=listed_out)
@@ -255,7 +255,7 @@ class Notices(case.Case):
         region.settle()
         for i in range(4):  # each takes a round
             notice(f"down{i}", listed)
-        address = f"{nodes[0].host}:{nodes[0].rpc_port}"
+        address = nodes[0].address
         self.assertIn(errors.read_text().count(address), (1, 2), "for the members, and for a search under way")
         nodes[0].start()
         cluster.until("the other stream catches up", lambda: '"down3"' in alone.read_text())
@@ -322,7 +322,7 @@ def notices(nodes, org, field="left"):
 
 class Balances(case.Case):
     def start(self, size=3, **options):
-        self.cluster = self.region(BALANCES, size, deadline="5s", **options)
+        self.cluster = self.region(BALANCES, size, deadline=cluster.COUNTING_DEADLINE, **options)
         add_settings(self.cluster.nodes, more="chaos: true\n")
         return self.cluster.start().nodes
 
@@ -458,8 +458,8 @@ class Balances(case.Case):
         (node,) = self.start(1)
 
         def prints(*arguments):
-            done = subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), *arguments, "--node",
-                                   f"{node.host}:{node.rpc_port}"], capture_output=True, text=True, timeout=20)
+            done = subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), *arguments, *node.options()],
+                                  capture_output=True, text=True, timeout=20)
             self.assertEqual(done.returncode, 0, done)
             return done.stdout
 

@@ -20,7 +20,7 @@ ADVANCE = QUOTA // 100 + 3 * COST  # what the fallback may admit with no copy in
 
 
 def start_load(node, **options):
-    command = [os.path.join(case.OPTIONS.build, "headroom"), "bench", "--node", f"{node.host}:{node.rpc_port}",
+    command = [os.path.join(case.OPTIONS.build, "headroom"), "bench", *node.options(),
                "--spread", "--json", "--keys", "10000", "--timeout", "20s"]
     for name, value in options.items():
         command += [f"--{name}", str(value)]
@@ -78,6 +78,7 @@ class Overload(case.Case):
         self.assertGreater(during["unsent"] + during["errors"], 0, "the region kept up, so this was no overload")
         self.assertEqual(status(region, *ownership[0]), ownership)
         self.assertEqual(max(admitted[user] for user in SPENT), 0)
+        self.assertGreater(sum(admitted[user] for user in FRESH), 0)
         self.assertLessEqual(max(admitted[user] for user in FRESH), QUOTA + QUOTA // 2 + ADVANCE)
         self.assertEqual(after["errors"], 0)
         cluster.until("no work is left", lambda: not any(

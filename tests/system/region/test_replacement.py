@@ -92,7 +92,8 @@ class OtherWays(Lost):
 
     def test_a_loose_cap_is_brief_in_the_other_region_too(self):
         limits = case.limits_file(CREDITS + ", scope: global, cap: loose")
-        world = regions.World(case.OPTIONS.build, self.folder, limits, ("eu", "us"), 3, deadline="2s")
+        world = regions.World(case.OPTIONS.build, self.folder, limits, ("eu", "us"), 3,
+                              deadline=cluster.COUNTING_DEADLINE)
         self.cluster = self.enterContext(world).start().regions["eu"]
         self.await_rest()
         self.spend_and_copy(self.cluster.nodes)
@@ -106,7 +107,7 @@ class OtherWays(Lost):
 
     def test_what_a_hanging_disk_kept_from_the_standbys_is_a_loss(self):
         flag = pathlib.Path(self.folder, "hang")
-        self.cluster = self.region(case.limits_file(CREDITS), deadline="2s")
+        self.cluster = self.region(case.limits_file(CREDITS), deadline=cluster.COUNTING_DEADLINE)
         nodes = self.cluster.nodes
         nodes[2].environment = {
             "LD_PRELOAD": os.path.abspath(f"{case.OPTIONS.build}/tests/system/environment/libhang_syncs.so"),

@@ -1,12 +1,11 @@
 """Retries, leases and a shared cap on real processes that pause."""
 import collections
-import concurrent.futures
 import contextlib
-import threading
 import time
 
 import case
 import cluster
+from background import background
 
 QUOTA = 100000
 LIMITS = case.limits_file(
@@ -32,14 +31,13 @@ class Retries(case.Case):
     @contextlib.contextmanager
     def paused(self, nodes, seconds):
         def resume():
+            time.sleep(seconds)
             for node in nodes:
                 node.resume()
         for node in nodes:
             node.pause()
-        timer = threading.Timer(seconds, resume)
-        timer.start()
-        yield
-        timer.join()
+        with background(resume):
+            yield
 
     def owners_rows(self, requests):
         """The rows of a peek at each request, once nothing waits for an owner."""
@@ -72,8 +70,8 @@ class Retries(case.Case):
             others, sleeper = self.pool([other for other in self.nodes if other is not node]), self.pool([node])
             inherited = self.inherited()
             self.decide(everyone, requests[:66])
-            with concurrent.futures.ThreadPoolExecutor() as threads, self.paused([node], 0.3):
-                unread = threads.submit(sleeper.ask_all, [(0, "check", one) for one in requests[132:]])
+            with (self.paused([node], 0.3),
+                  background(sleeper.ask_all, [(0, "check", one) for one in requests[132:]]) as unread):
                 self.decide(others, requests)
                 self.decide(others, requests)
             answers = unread.result() + self.decide(everyone, requests)
@@ -139,18 +137,9 @@ class Retries(case.Case):
         self.assertEqual([rows[0]["remaining"] - 1 for rows in self.owners_rows(requests)], before)
 
     def test_starved_nodes_decide_every_check_of_a_shared_cap(self):
-        def starve(node, pauses):
-            for seconds in pauses:
-                node.pause()
-                time.sleep(seconds)
-                node.resume()
-                time.sleep(0.005)
-
         pool, sent, denied = self.pool(self.nodes), 0, collections.Counter()
-        with concurrent.futures.ThreadPoolExecutor() as threads:
-            starvers = [threads.submit(starve, node, [self.dice.uniform(0, 0.15) for _ in range(80)])
-                        for node in self.nodes]
-            while not all(starver.done() for starver in starvers):
+        with self.starved(self.nodes, pauses=80, pause_s=(0, 0.15), running_s=0.005) as is_over:
+            while not is_over():
                 requests = [case.check({"user": str(i % 500), ("api", "site")[i % 3 == 0]: "all"},
                                        **({"id": str(i)} if i % 2 else {})) for i in range(sent, sent + 300)]
                 sent += len(requests)
@@ -158,6 +147,8 @@ class Retries(case.Case):
                               for answer in self.decide(pool, requests) if not answer["allowed"])
         print(f"{sent} checks, denied by {dict(denied)}")
         self.assertLessEqual(set(denied), {"shared", "late nodes"})
+        self.assertGreater(denied["shared"], 0)
+        self.assertLess(denied.total(), sent)
 
 
 class HandOver(case.Case):
@@ -165,8 +156,8 @@ class HandOver(case.Case):
         """Limits without a key come first, so that the checks also look at their earlier anchor."""
         region = self.region(case.limits_file("name: all, quota: 1M/year", "name: new, quota: 1M/year, mode: shadow",
                                               "name: user, key: [user], quota: 1M/year",
-                                              "name: org, key: [org], quota: 1M/year"), deadline="5s",
-                             workers=3).start()
+                                              "name: org, key: [org], quota: 1M/year"),
+                             deadline=cluster.COUNTING_DEADLINE, workers=3).start()
         pool, guest, sent = self.pool(region.nodes * 2), region.add(), 0
 
         def visit():
@@ -175,8 +166,7 @@ class HandOver(case.Case):
                 region.settle()
                 guest.stop()
 
-        with concurrent.futures.ThreadPoolExecutor() as threads:
-            visits = threads.submit(visit)
+        with background(visit) as visits:
             while not visits.done():
                 requests = [case.check({"user": str(i % 500), "org": str(i % 3)}, id=str(i), id_ttl_ms=10000)
                             for i in range(sent, sent + 30)]
@@ -185,7 +175,7 @@ class HandOver(case.Case):
                 self.assertEqual(case.admitted(answers), len(answers))
                 self.assertEqual(answers[:30], answers[30:])
                 time.sleep(0.01)  # keeps the load light
-            visits.result()
+        self.assertGreater(sent, 0)
         self.assertEqual(case.remaining(region.nodes[0], {"user": "last"}), 1_000_000 - sent)
 
 

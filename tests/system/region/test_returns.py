@@ -1,16 +1,14 @@
 """A node that joins or returns: with an empty disk, or without what was changed at run time."""
-import concurrent.futures
 import contextlib
 import shutil
 import time
-import urllib.error
-import urllib.request
 
 import case
 import cluster
 import regions
 import relay
 import rpc
+from background import background
 
 USERS = [{"user": f"u{i}"} for i in range(40)]
 RESERVED = case.limits_file("name: calls, key: [user], quota: 1000/year, durability: reserved")
@@ -40,14 +38,6 @@ class SlowRelay(relay.Relay):
         sink.close()
 
 
-def readiness(node):
-    try:
-        with urllib.request.urlopen(f"http://{node.host}:{node.http_port}/readyz", timeout=20) as page:
-            return page.read().decode()
-    except urllib.error.HTTPError as error:
-        return error.read().decode()
-
-
 class EmptyDisk(case.Case):
     def spend(self, region):
         answers = self.pool(region.nodes[:1]).ask_all([(0, "check", case.check(user, 1000)) for user in USERS])
@@ -63,12 +53,13 @@ class EmptyDisk(case.Case):
 
     def test_either_of_two_gets_its_counts_from_the_other(self):
         for index, away_s in ((0, 0), (1, 0), (0, self.times(2, 60)), (1, self.times(2, 60))):
-            with self.subTest(index=index, away_s=away_s), self.region(RESERVED, size=2, deadline="2s") as region:
+            with (self.subTest(index=index, away_s=away_s),
+                  self.region(RESERVED, size=2, deadline=cluster.COUNTING_DEADLINE) as region):
                 self.spend(region.start())
                 self.replace_disk(region, region.nodes[index], away_s)
 
     def test_a_node_that_loses_its_disk_in_its_first_second_joins_again(self):
-        region = self.region(RESERVED, size=2, deadline="2s")
+        region = self.region(RESERVED, size=2, deadline=cluster.COUNTING_DEADLINE)
         first, second = region.nodes
         first.start()
         time.sleep(1 - time.time() % 1)
@@ -98,7 +89,7 @@ class RunTimeChanges(case.Case):
         self.addCleanup(link.close)
         with open(node.file, encoding="utf-8") as file:
             weights = [line for line in file if line.startswith("regions:")]
-        node.write(http=True, advertise={"gossip": f"tcp://{node.host}:{link.port}"})
+        node.write(advertise={"gossip": f"tcp://{node.host}:{link.port}"})
         with open(node.file, "a", encoding="utf-8") as file:
             file.writelines(weights)
         return node
@@ -110,7 +101,7 @@ class RunTimeChanges(case.Case):
         said = set()
 
         def is_ready():
-            said.update((readiness(node), node.ask("status").get("waiting")))
+            said.update((node.fetch("/readyz").text, node.ask("status").get("waiting")))
             return "ok\n" in said
 
         def answers_all():
@@ -120,18 +111,17 @@ class RunTimeChanges(case.Case):
             self.assertEqual([answer for answer in decided if not answer["allowed"]], [])
             return was_ready and sum(answer["allowed"] for answer in decided) == len(checks)
 
-        with concurrent.futures.ThreadPoolExecutor() as threads:  # the first checks wait for seconds
-            watch = threads.submit(cluster.until, "it is ready", is_ready)
+        with background(cluster.until, "it is ready", is_ready) as watch:  # the first checks wait for seconds
             cluster.until("it admits all", answers_all)
         self.assertLessEqual({FETCHING, f"not ready\n{FETCHING}\n"}, said)
 
     def test_a_new_node_decides_nothing_without_them(self):
-        region = self.region(POLICY, size=2, deadline="2s").start()
+        region = self.region(POLICY, size=2, deadline=cluster.COUNTING_DEADLINE).start()
         checks = self.change(region.nodes[0])
         self.assert_never_denies(self.slow_down(region.add()).start(), checks)
 
     def test_a_restarted_node_decides_nothing_without_them(self):
-        region = self.region(POLICY, deadline="2s")
+        region = self.region(POLICY, deadline=cluster.COUNTING_DEADLINE)
         node = self.slow_down(region.nodes[2])
         region.start()
         node.stop()

@@ -27,7 +27,7 @@ Figure = collections.namedtuple("Figure", "customer admitted used accuracy")
 class Starved(case.Case):
     def setUp(self):
         super().setUp()
-        self.cluster = self.region(LIMITS, deadline=None, counters="1M").start()
+        self.cluster = self.region(LIMITS, counters="1M").start()
         self.admitted = collections.Counter()  # by customer, as callers were told
         self.sent = []  # (customer, Unix milliseconds) of each try
         self.lock = threading.Lock()

@@ -16,7 +16,7 @@ def resident_mib(node):
 
 class Start(case.Case):
     def test_nodes_that_have_just_met_admit_exactly_the_quota(self):
-        region = self.region(LIMITS, deadline="2s")
+        region = self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE)
         cluster.start_all(region.nodes)
         cluster.until("all see each other", lambda: all(len(region.states(node)) == 3 for node in region.nodes))
         pool = self.pool(region.nodes)
@@ -25,10 +25,7 @@ class Start(case.Case):
         self.assertEqual(sum(answer["allowed"] for answer in answers), 5000)
 
     def test_the_first_requests_do_not_fault_in_the_table(self):
-        region = self.region(LIMITS, size=2, deadline="2s")
-        for node in region.nodes:
-            file = pathlib.Path(node.file)
-            file.write_text(file.read_text("utf-8").replace("counters: 20k", "counters: 2000k"), "utf-8")
+        region = self.region(LIMITS, size=2, deadline=cluster.COUNTING_DEADLINE, counters="2000k")
         node = region.start().nodes[0]
         before = resident_mib(node)
         pool = self.pool([node])
@@ -37,7 +34,7 @@ class Start(case.Case):
         self.assertLess(resident_mib(node) - before, 25)  # the table has 116 MiB
 
     def test_spending_comes_back_with_the_disk_of_its_owner(self):
-        region = self.region(LIMITS, size=5, deadline="2s").start()
+        region = self.region(LIMITS, size=5, deadline=cluster.COUNTING_DEADLINE).start()
         users = [{"user": f"u{i}"} for i in range(200)]
         answers = self.pool(region.nodes[:1]).ask_all([(0, "check", case.check(user, 5000)) for user in users])
         self.assertEqual(case.admitted(answers), len(users))

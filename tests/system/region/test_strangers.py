@@ -13,7 +13,8 @@ import relay
 QUOTA = 1000
 FILE = case.limits_file(f"name: spend, key: [user], algorithm: quota, quota: {QUOTA}/year")
 USERS = [f"u{i}" for i in range(30)]
-PATIENT = {"deadline": "5s"}
+PATIENT = {"deadline": cluster.COUNTING_DEADLINE}
+ON_THE_WIRE = {**PATIENT, "omit": cluster.ALL_SECURITY}  # the test reads and repeats the nodes' packets
 WATCHED_S = 4.0  # longer than a node looks for others before it begins alone
 
 # The head of an envelope (gossip/message/envelope.h), and of a connection of nng's push sockets.
@@ -46,9 +47,7 @@ def packets_of_gossip(heard):
 
 
 def as_notification(packet):
-    """rpc.pack knows no bin."""
-    return (b"\x93\x02" + cluster.rpc.pack("peer") + b"\x91\x81" + cluster.rpc.pack("m") +
-            struct.pack(">BI", 0xC6, len(packet)) + packet)
+    return cluster.rpc.pack([2, "peer", [{"m": packet}]])
 
 
 class Stranger(case.Case):
@@ -98,7 +97,7 @@ class Stranger(case.Case):
             cluster.until("packets of gossip are refused", lambda: self.refused(node) > before, 20)
 
     def test_what_was_sent_once_is_not_taken_again(self):
-        region = self.region(FILE, size=2, **PATIENT)
+        region = self.region(FILE, size=2, **ON_THE_WIRE)
         rpc, gossip = self.watch(region)
         self.spend(region)
         time.sleep(0.5)
@@ -115,7 +114,7 @@ class Stranger(case.Case):
 
     def test_who_repeats_what_a_node_said_is_told_nothing_in_its_place(self):
         """Old gossip is taken by a node that has restarted: it must hear from those who knew it."""
-        region = self.region(FILE, size=2, **PATIENT)
+        region = self.region(FILE, size=2, **ON_THE_WIRE)
         region.nodes.reverse()  # what is for the node of the lower id goes by the connection that it has opened
         _, gossip = self.watch(region)
         node, other = region.nodes
@@ -131,7 +130,7 @@ class Stranger(case.Case):
 
     def test_what_is_changed_or_made_up_is_refused(self):
         """The heads are good: taken from real packets, with other sequence numbers, senders and kinds."""
-        region = self.region(FILE, size=2, **PATIENT)
+        region = self.region(FILE, size=2, **ON_THE_WIRE)
         rpc, gossip = self.watch(region)
         self.spend(region)
         time.sleep(0.5)

@@ -1,28 +1,21 @@
-"""Usage after faults, on real processes: a figure without `estimate` equals what callers were told.
-
-The tests mostly wait, so without a test's name they run side by side, each in a process of its own.
-`Starved` runs only by name."""
+"""Usage after faults, on real processes: a figure without `estimate` equals what callers were told."""
 import collections
 import concurrent.futures
 import contextlib
 import os
 import pathlib
-import re
 import shutil
-import subprocess
-import sys
 import time
-import unittest
 import unittest.mock
 
 import case
 import cluster
 import links
 import regions
+from background import background
 
 FLUSH_S = 0.5  # five flush intervals: what was charged before is on the disk and at the standby
 HEAL_S_MAX = 20
-SIDE_BY_SIDE = 4
 
 TOKENS = "name: tokens, key: [customer], quota: 10M/year"
 # The two counters of a customer mostly have different owners.
@@ -52,7 +45,7 @@ class Usage(case.Case):
 
     def start(self, *limits, relayed=False, counters="1M", **options):
         """The default of `counters` is the product's. It also sets the size of the journal."""
-        self.cluster = self.region(case.limits_file(*limits), deadline=None, counters=counters, **options)
+        self.cluster = self.region(case.limits_file(*limits), counters=counters, **options)
         if relayed:
             self.links = links.Links(self.cluster)
             self.addCleanup(self.links.close)
@@ -211,7 +204,7 @@ class Reserved(Usage):
         """Three nodes in eu, where each customer has spent 1,000. Returns the one node of us."""
         limits = case.limits_file(RESERVED + ", scope: global, cap: loose")
         world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, limits, names=("eu", "us"), size=1,
-                                                deadline=None, workers=case.OPTIONS.workers))
+                                                workers=case.OPTIONS.workers))
         self.cluster = world.regions["eu"]
         for _ in range(2):
             self.cluster.seeds.append(self.cluster.add().gossip)
@@ -252,13 +245,13 @@ class Reserved(Usage):
 
     def test_quotas_of_one_region_are_right_after_pauses_under_load(self):
         nodes = self.start(TOKENS + ", scope: global, cap: loose", BUDGET)
-        with concurrent.futures.ThreadPoolExecutor() as threads:
-            for node in nodes[1:]:
-                paused = threads.submit(self.pause, node)
+        for node in nodes[1:]:
+            with background(self.pause, node) as paused:
                 while not paused.done():
                     requests = [call(name) for name in customers(60)]
                     self.note_checks(requests, self.ask_all(nodes[:1], "check", requests), ("tokens", "budget"))
-                self.assert_right()
+            self.assertGreater(self.ledger.total(), 0)
+            self.assert_right()
 
     def test_a_regional_quota_is_right_after_a_pause(self):
         nodes = self.start(RESERVED)
@@ -289,11 +282,12 @@ class Network(Usage):
             return requests, pool.ask_all([((turn + i) % 3, "check", one) for i, one in enumerate(requests)])
 
         batches.append(send(pool, 0))
+        pools = [self.pool(nodes) for _ in range(60)]
         self.links.mute(nodes[2])
         with concurrent.futures.ThreadPoolExecutor(60) as threads:
             sent = []
-            for turn in range(1, 61):  # at a steady rate, however long the answers take
-                sent.append(threads.submit(send, self.pool(nodes), turn))
+            for turn, pool in enumerate(pools, 1):  # at a steady rate, however long the answers take
+                sent.append(threads.submit(send, pool, turn))
                 time.sleep(0.04)
         self.cluster.settle(nodes[:2])
         self.links.heal()
@@ -301,6 +295,7 @@ class Network(Usage):
             # Until the mute node knows that nobody hears it, it takes the others for busy, and denies.
             denied = [one for one in answers if isinstance(one, dict) and "degraded" in one and not one["allowed"]]
             self.assertEqual(self.note_checks(requests, answers), len(names) - len(denied))
+        self.assertGreater(self.ledger.total(), len(names), "nothing was admitted while the node was mute")
         figures = self.final_figures(nodes[0])
         errors = [figure.used - self.ledger[key] for key, figure in figures.items()]
         print(f"{sum(errors)} of {self.ledger.total()} checks count twice")
@@ -325,29 +320,17 @@ class Starved(Usage):
     """Needs the machine to itself. If a node gets no processor between its pauses, they add up to a failover, which
     rightly marks every figure."""
 
-    @staticmethod
-    def starve(node, pauses):
-        for seconds in pauses:
-            node.pause()
-            time.sleep(seconds)
-            node.resume()
-            time.sleep(0.003)
-
     def test_a_charge_over_several_owners_is_booked_once(self):
         nodes = self.start(TOKENS, BUDGET)
         pool = self.pool(nodes)
-        with concurrent.futures.ThreadPoolExecutor() as threads:
-            starvers = [threads.submit(self.starve, node, [self.dice.uniform(0.02, 0.2) for _ in range(30)])
-                        for node in nodes[1:]]
+        with self.starved(nodes[1:], pauses=30, pause_s=(0.02, 0.2), running_s=0.003) as is_over:
             first = 0
-            while not all(starver.done() for starver in starvers):
+            while not is_over():
                 names = [f"c{i}" for i in range(first, first + 30)]
                 first += len(names)
                 for name, answer in zip(names, pool.ask_all([(0, "charge", call(name, 7)) for name in names])):
                     self.assertTrue(answer["charged"])
                     self.ledger.update({("tokens", name): 7, ("budget", name): 7})
-            for starver in starvers:
-                starver.result()
         self.await_healing()
         self.assertNotIn("failover", self.causes())
         cluster.until("few figures are marked", lambda: len(self.marked(nodes[0])) < 0.1 * len(self.ledger), HEAL_S_MAX)
@@ -362,16 +345,12 @@ class Starved(Usage):
         time.sleep(FLUSH_S)
 
         pool, admitted = self.pool(nodes), 0
-        with concurrent.futures.ThreadPoolExecutor() as threads:
-            starvers = [threads.submit(self.starve, node, [self.dice.uniform(0.02, 0.3) for _ in range(40)])
-                        for node in nodes]
-            while not all(starver.done() for starver in starvers):
+        with self.starved(nodes, pauses=40, pause_s=(0.02, 0.3), running_s=0.003) as is_over:
+            while not is_over():
                 requests = [case.check({"customer": f"c{i}", "org": self.dice.choice(spent) if i % 2 else f"o{i}"})
                             for i in range(len(self.ledger), len(self.ledger) + 150)]
                 admitted += self.note_checks(requests, pool.ask_all([(i % 3, "check", one)
                                                                      for i, one in enumerate(requests)]))
-            for starver in starvers:
-                starver.result()
         self.assertTrue(0 < admitted < len(self.ledger))
         self.await_healing()
         cluster.until("most figures are exact", lambda: len(self.marked(nodes[0])) < len(self.ledger) / 2, HEAL_S_MAX)
@@ -541,10 +520,7 @@ class Marks(Usage):
     def test_marks_stay_when_a_node_gains_or_loses_gossip(self):
         def restart(has_gossip):
             node.stop()
-            node.write()
-            if not has_gossip:
-                file = pathlib.Path(node.file)
-                file.write_text(re.sub(r', gossip: "[^"]*"|join: \[[^]]*], ', "", file.read_text("utf-8")), "utf-8")
+            node.write(standalone=not has_gossip)
             node.start()
 
         for crashes_with_gossip in False, True:
@@ -561,21 +537,5 @@ class Marks(Usage):
             self.assert_class(node, "brief")
 
 
-def run_side_by_side():
-    def run(name):
-        return subprocess.run([sys.executable, "-B", *sys.argv, name], stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, check=False)
-
-    names = [f"{group.__name__}.{name}" for group in (Network, Reserved, Marks, Settling)
-             for name in unittest.defaultTestLoader.getTestCaseNames(group)]
-    with concurrent.futures.ThreadPoolExecutor(SIDE_BY_SIDE) as threads:
-        results = list(threads.map(run, names))
-    print("".join(result.stdout for result in results))
-    failed = [name for name, result in zip(names, results) if result.returncode != 0]
-    sys.exit("failed: " + ", ".join(failed) if failed else 0)
-
-
 if __name__ == "__main__":
-    if any(argument == "-k" or argument[:1].isupper() for argument in sys.argv[2:]):
-        case.main()
-    run_side_by_side()
+    case.main()

@@ -25,7 +25,8 @@ def admitted(answers):
 
 class Case(unittest.TestCase):
     def open(self, size, *faults, counters="200k"):
-        return self.enterContext(wan.World(BUILD, LIMITS, size, faults, counters=counters))
+        return self.enterContext(wan.World(BUILD, LIMITS, size, faults, counters=counters,
+                                           deadline=cluster.COUNTING_DEADLINE))
 
     def await_remaining(self, node, customers, units):
         missing = list(customers)

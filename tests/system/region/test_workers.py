@@ -8,7 +8,7 @@ FILE = case.limits_file(f"name: spend, key: [user], algorithm: quota, quota: {QU
                         "name: hold, key: [job], algorithm: concurrency, slots: 10, ttl: 1h")
 COUNTERS = 30
 CONNECTIONS = 6  # to each node
-PATIENT = {"deadline": "5s"}
+PATIENT = {"deadline": cluster.COUNTING_DEADLINE}
 
 
 class Workers(case.Case):

@@ -1,5 +1,4 @@
 """Two regions of real nodes whose packets pass `headroom-chaos links --netns`."""
-import concurrent.futures
 import contextlib
 import ctypes
 import os
@@ -11,6 +10,7 @@ import threading
 import cluster
 import regions
 import scrape
+from background import background
 
 CLONE_NEWNET = 0x40000000
 SKIPPED = 77
@@ -100,13 +100,8 @@ def partitions(nodes):
                     if loose and loose["share_percent"] < 100:
                         seen.add(f"{node.region} {node.name}")
 
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        watching = pool.submit(watch)
-        try:
-            yield seen
-        finally:
-            is_over.set()
-        watching.result()  # raises the error that ended the watch early
+    with background(watch, stop=is_over):
+        yield seen
 
 
 def check(node, attribute, customers, **params):
