@@ -1,6 +1,7 @@
 """A client of a node: MessagePack-RPC over TCP or TLS, requests sent ahead and answers taken as they come.
 
 It shares no code with rpc/, so that the two cannot be wrong together."""
+import select
 import socket
 
 import msgpack
@@ -53,6 +54,12 @@ class Client:
         self.msgid += 1
         self.socket.sendall(pack([0, self.msgid, method, [params]]))
         return self.msgid
+
+    def is_idle(self):
+        """False if there is something to read, as when the node has closed the connection."""
+        poll = select.poll()
+        poll.register(self.socket, select.POLLIN)
+        return not poll.poll(0)
 
     def receive(self):
         """Waits for more bytes. Raises OSError where the node has gone."""

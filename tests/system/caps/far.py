@@ -64,6 +64,7 @@ class Node(cluster.Server):
         return {name: float(number) for name, _, number in (line.rpartition(" ") for line in lines if line[:1] != "#")}
 
     def kill(self):
+        self.disconnect()
         process, self.process = self.process, None
         process.kill()
         process.wait(END_S_MAX)

@@ -7,10 +7,12 @@ Nodes end by their process id. Each cluster listens on a loopback address of its
 same time do not take each other's ports."""
 import concurrent.futures
 import contextlib
+import functools
 import http.client
 import itertools
 import json
 import os
+import queue
 import random
 import re
 import secrets
@@ -54,7 +56,7 @@ def until(what, condition, seconds=SETTLE_S_MAX):
         waited = time.monotonic() - begin
         if waited >= seconds:
             raise AssertionError(f"not within {seconds} s: {what}")
-        time.sleep(min(max(0.02, waited / 10), 0.2))  # asking costs a TLS handshake
+        time.sleep(min(max(0.02, waited / 10), 0.2))
 
 
 def start_all(nodes):
@@ -144,6 +146,7 @@ class Server:
     """What can be asked: has name, host, rpc_port, and log (a path); process, where it runs."""
 
     omit = ()  # which of ALL_SECURITY its node file lacks
+    workers = 1
 
     @property
     def address(self):
@@ -197,12 +200,36 @@ class Server:
     def client(self):
         return Client(self.host, self.rpc_port, context=self.tls_context("rpc"), token=self.token())
 
+    @functools.cached_property
+    def idle_clients(self):
+        return queue.SimpleQueue()
+
+    def take_client(self):
+        """The connection that has been idle longest, unless the node has closed it; or a new one."""
+        with contextlib.suppress(queue.Empty):  # another thread was first
+            while self.idle_clients.qsize() >= self.workers:
+                client = self.idle_clients.get_nowait()
+                if client.is_idle():
+                    return client
+                client.close()
+        return self.client()
+
     def ask(self, method, **params):
-        client = self.client()
+        """Keeps as many connections as the node has workers, since a handshake costs far more than a request."""
+        client = self.take_client()
         try:
-            return client.ask(method, **params)
-        finally:
+            result = client.ask(method, **params)
+        except BaseException:
             client.close()
+            raise
+        self.idle_clients.put(client)
+        return result
+
+    def disconnect(self):
+        """Closes the connections that `ask` has kept."""
+        with contextlib.suppress(queue.Empty):
+            while True:
+                self.idle_clients.get_nowait().close()
 
     def read_log(self):
         with open(self.log, encoding="utf-8", errors="replace") as log:
@@ -236,6 +263,7 @@ class Node(Server):
                     "doors": self.cluster.doors, "layout": None, "standalone": False, "more": ""}
         assert changes.keys() <= settings.keys(), changes
         settings.update(changes)
+        self.workers = int(settings["workers"])
         identity = credentials.identity(self.host)
         listen = {door: f"{self.host}:{self.port(door)}" for door in settings["doors"]}
         tls = {door: identity for door in settings["doors"] if f"tls.{door}" not in self.omit}
@@ -284,6 +312,7 @@ class Node(Server):
 
     def end(self, number):
         """Its exit status."""
+        self.disconnect()
         if self.process is None:
             return None
         self.resume()
@@ -386,19 +415,15 @@ class Cluster:
 
     def is_settled(self, nodes):
         try:
-            maps, parts = [], []
-            for node in nodes:
-                with contextlib.closing(node.client()) as client:
-                    maps.append(self.owners(client))
-                    parts.append(client.ask("status")["cluster"])
-                if not parts[-1]["has_lease"]:
-                    return False
+            maps = [self.owners(node) for node in nodes]
+            parts = [node.ask("status")["cluster"] for node in nodes]
         except (OSError, rpc.Refused):
             return False
         names = {node.name for node in nodes}
         owners = 1 if parts[0].get("layout") == "single-owner" else len(names)
         return (all(one == maps[0] for one in maps) and set(maps[0]) <= names and len(set(maps[0])) == owners and
-                [part["partitions_held"] for part in parts] == [maps[0].count(node.name) for node in nodes])
+                [part["partitions_held"] for part in parts] == [maps[0].count(node.name) for node in nodes] and
+                all(part["has_lease"] for part in parts))
 
     @staticmethod
     def owners(node):
