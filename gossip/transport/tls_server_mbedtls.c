@@ -10,12 +10,16 @@
 #include "gossip/transport/random_mbedtls.h"
 
 #define BUFFER_BYTES 4096U
+#define CURVES_MAX 16U /* Mbed TLS 2 knows 13 */
 
 struct hr_tls_server {
     atomic_uint references; /* its owner's, and one for each session */
     mbedtls_ssl_config config;
     mbedtls_x509_crt ca, certificate;
     mbedtls_pk_context key;
+#if MBEDTLS_VERSION_MAJOR < 3
+    mbedtls_ecp_group_id curves[CURVES_MAX + 1]; /* the config borrows them */
+#endif
 };
 
 struct buffer {
@@ -28,6 +32,26 @@ struct hr_tls_session {
     mbedtls_ssl_context ssl;
     struct buffer input, output;
 };
+
+#if MBEDTLS_VERSION_MAJOR < 3
+/* Version 2 exchanges keys on the largest curve, P-521, which nearly doubles the cost of a handshake. P-256 goes first
+ * unless the node's own key is stronger. The other curves stay, because the list also limits peers' certificates. */
+static void prefer_p256(struct hr_tls_server *server)
+{
+    size_t equal_bits = mbedtls_pk_can_do(&server->key, MBEDTLS_PK_RSA) ? 3072 : 256;
+    if (mbedtls_pk_get_bitlen(&server->key) > equal_bits) {
+        return;
+    }
+    size_t count = 0;
+    server->curves[count++] = MBEDTLS_ECP_DP_SECP256R1;
+    for (const mbedtls_ecp_group_id *id = mbedtls_ecp_grp_id_list(); *id != MBEDTLS_ECP_DP_NONE; id++) {
+        hr_assert(count < CURVES_MAX);
+        server->curves[count++] = *id;
+    }
+    server->curves[count] = MBEDTLS_ECP_DP_NONE;
+    mbedtls_ssl_conf_curves(&server->config, server->curves);
+}
+#endif
 
 static bool configure(struct hr_tls_server *server, const struct hr_credentials *texts)
 {
@@ -43,6 +67,7 @@ static bool configure(struct hr_tls_server *server, const struct hr_credentials 
     }
 #if MBEDTLS_VERSION_MAJOR < 3
     mbedtls_ssl_conf_min_version(config, MBEDTLS_SSL_MAJOR_VERSION_3, MBEDTLS_SSL_MINOR_VERSION_3); /* TLS 1.2 */
+    prefer_p256(server);
 #endif
     mbedtls_ssl_conf_rng(config, hr_draw_random, NULL);
     mbedtls_ssl_conf_authmode(config, MBEDTLS_SSL_VERIFY_REQUIRED);
