@@ -10,6 +10,7 @@
 #include "gossip/transport/frame.h"
 #include "gossip/transport/inbound.h"
 #include "gossip/transport/steady_clock.h"
+#include "gossip/transport/watchdog.h"
 
 #define SLOTS (HR_INBOUND_MAX + 64) /* an evicted connection keeps its slot until its callback has run */
 #define RETRY_MS 50
@@ -216,7 +217,9 @@ static void evict_ungreeted(struct hr_acceptor *acceptor)
     uint64_t now = hr_steady_ms();
     for (uint32_t i = 0; i < acceptor->inbound.count; i++) {
         struct connection *connection = &acceptor->slots[acceptor->inbound.all[i].id - 1];
-        if (!connection->reader.is_greeted && now - connection->accepted_at > GREETING_MS_MAX) {
+        /* A handshake gets as long as its dialler waits, who would only begin another. */
+        uint64_t wait_ms = connection->session != NULL ? HR_WATCHDOG_WAIT_MS_MAX : GREETING_MS_MAX;
+        if (!connection->reader.is_greeted && now - connection->accepted_at > wait_ms) {
             evict(connection);
         }
     }

@@ -192,16 +192,6 @@ void hr_gossip_heard(struct hr_gossip *gossip, struct hr_span address)
     }
 }
 
-void hr_gossip_renew(struct hr_gossip *gossip)
-{
-    for (uint32_t i = 0; i < HR_GOSSIP_PEERS_MAX; i++) {
-        if (gossip->peers[i].hash != 0) {
-            hr_outbound_renew(gossip->peers[i].outbound);
-            hr_outbound_renew(gossip->peers[i].bulk);
-        }
-    }
-}
-
 /* --- opening and closing --- */
 
 static bool start(struct hr_gossip *gossip, const struct hr_gossip_config *config, struct hr_gossip_problem *problem)

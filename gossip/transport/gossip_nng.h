@@ -71,12 +71,9 @@ bool hr_gossip_send(struct hr_gossip *gossip, struct hr_span address, struct hr_
 /* The same on a second connection, so that it holds up no heartbeat. */
 bool hr_gossip_send_bulk(struct hr_gossip *gossip, struct hr_span address, struct hr_span packet);
 
-/* Reports a packet from the member with this address. A connection that sends for long without such a report is
- * reopened, because the network may have been cut. */
+/* Reports a packet from the member with this address. A new connection that gets no such report is replaced,
+ * because it may lead to another node. */
 void hr_gossip_heard(struct hr_gossip *gossip, struct hr_span address);
-
-/* Reopens all outbound connections but the recent ones. Call it when peers report that they do not hear this node. */
-void hr_gossip_renew(struct hr_gossip *gossip);
 
 /* For a transport with TLS: new connections use *tls (tls_nng.h), and open ones stay. *tls gets the previous
  * credentials, for the caller to free. False: nothing has changed, because a certificate that its CA has signed would

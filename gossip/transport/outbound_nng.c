@@ -11,6 +11,7 @@
 #include "gossip/transport/gossip_nng.h"
 #include "gossip/transport/resolver.h"
 #include "gossip/transport/steady_clock.h"
+#include "gossip/transport/watchdog.h"
 
 /* A timer of nng's that is this late has been lengthened by a step of the wall clock. */
 #define OVERDUE_MS 250
@@ -28,7 +29,6 @@ struct hr_outbound {
     pthread_mutex_t lock; /* recursive: nng may call back at once */
     struct hr_outbound_config config;
     uint32_t attempt; /* selects among the host's addresses */
-    bool was_heard;   /* the peer was heard during the last connection: its address is tried first */
     char dialled[HR_RESOLVER_ADDRESS_BYTES];
     nng_stream_dialer *dialer; /* for that address; NULL before the first attempt */
     bool has_old_tls;          /* the dialer has */
@@ -41,13 +41,10 @@ struct hr_outbound {
     uint8_t greeting[HR_FRAME_HEAD_BYTES];
     size_t done; /* bytes sent of the current greeting or packet */
     nng_duration pause_ms;
-    uint64_t due_at; /* DIALING, PAUSED: when nng should end the wait */
-    uint64_t opened_at;
-    uint64_t unheard_since;        /* the first packet queued since the peer was heard; 0: none */
-    uint64_t unacknowledged_since; /* the first packet that the peer has yet to acknowledge; 0: none */
-    uint64_t received_at;
-    uint64_t received_bytes; /* on this connection */
-    uint8_t unread[64];      /* received bytes are only counted */
+    uint64_t due_at;    /* DIALING, PAUSED: when nng should end the wait */
+    uint64_t redial_at; /* after a failed handshake, pauses are repeated until then */
+    struct hr_watchdog watchdog;
+    uint8_t unread[64]; /* received bytes are only counted */
     uint32_t first, count;
     struct packet waiting[HR_GOSSIP_QUEUE_MAX];
 };
@@ -127,8 +124,7 @@ static nng_stream_dialer *new_dialer(const struct hr_outbound_config *config, co
 static bool choose_address(struct hr_outbound *outbound)
 {
     char address[HR_RESOLVER_ADDRESS_BYTES] = "";
-    outbound->attempt += outbound->dialled[0] != '\0' && !outbound->was_heard;
-    outbound->was_heard = false;
+    outbound->attempt += outbound->dialled[0] != '\0' && !hr_watchdog_is_confirmed(&outbound->watchdog);
     if (!hr_resolver_pick(outbound->config.host, outbound->attempt, address)) {
         return false;
     }
@@ -183,7 +179,7 @@ static void start_pause(struct hr_outbound *outbound)
 
 static void start_dialling(struct hr_outbound *outbound)
 {
-    if (!choose_address(outbound)) {
+    if (hr_steady_ms() < outbound->redial_at || !choose_address(outbound)) {
         start_pause(outbound);
         return;
     }
@@ -202,11 +198,12 @@ static void break_off(struct hr_outbound *outbound)
     }
 }
 
-/* As break_off, for an error of the connection itself. */
+/* As break_off, for an error of the connection itself. TLS 1.3 refuses a client only after its greeting. */
 static void fail(struct hr_outbound *outbound)
 {
-    if (outbound->state == OPEN && outbound->config.tls != NULL && !outbound->has_greeted) {
-        (*outbound->config.failed_handshakes)++;
+    if (outbound->state == OPEN && outbound->config.tls != NULL && outbound->watchdog.received_bytes == 0) {
+        *outbound->config.failed_handshakes += !outbound->has_greeted;
+        outbound->redial_at = hr_steady_ms() + HR_OUTBOUND_HANDSHAKE_PAUSES * (uint64_t)outbound->pause_ms;
     }
     break_off(outbound);
 }
@@ -243,8 +240,7 @@ static void take_stream(struct hr_outbound *outbound)
     hr_assert(outbound->stream == NULL);
     outbound->stream = nng_aio_get_output(outbound->dial, 0);
     outbound->state = OPEN;
-    outbound->opened_at = outbound->unacknowledged_since = hr_steady_ms(); /* every release answers the greeting */
-    outbound->received_bytes = 0;
+    hr_watchdog_opened(&outbound->watchdog, hr_steady_ms());
     outbound->has_greeted = false;
     outbound->done = 0;
     start_receiving(outbound);
@@ -257,6 +253,7 @@ static void on_dialled(void *user)
     if (nng_aio_result(outbound->dial) == 0) {
         take_stream(outbound);
     } else if (!outbound->is_closed) {
+        outbound->watchdog = (struct hr_watchdog){0}; /* the peer is out of reach, not slow */
         start_pause(outbound);
     }
     start_next(outbound);
@@ -289,11 +286,10 @@ static void note_sent(struct hr_outbound *outbound, size_t bytes)
     }
     if (outbound->has_greeted) {
         drop_first(outbound);
-        outbound->pause_ms = 0;
     } else if (!is_trusted(outbound)) {
         fail(outbound);
-    } else if (outbound->received_bytes == 0) {
-        outbound->unacknowledged_since = hr_steady_ms(); /* the handshake's time does not count */
+    } else {
+        hr_watchdog_greeted(&outbound->watchdog, hr_steady_ms());
     }
     outbound->has_greeted = true;
     outbound->done = 0;
@@ -320,10 +316,11 @@ static void on_received(void *user)
     outbound->is_receiving = false;
     if (nng_aio_result(outbound->receive) != 0) {
         fail(outbound);
+    } else if (hr_resolver_has_moved(outbound->config.host, outbound->dialled)) {
+        break_off(outbound); /* the acknowledgement may be another node's */
     } else if (outbound->state == OPEN) {
-        outbound->received_bytes += nng_aio_count(outbound->receive);
-        outbound->received_at = hr_steady_ms();
-        outbound->unacknowledged_since = 0;
+        hr_watchdog_received(&outbound->watchdog, nng_aio_count(outbound->receive), hr_steady_ms());
+        outbound->pause_ms = 0;
         start_receiving(outbound);
     }
     start_next(outbound);
@@ -332,36 +329,20 @@ static void on_received(void *user)
 
 /* --- interface --- */
 
-/* The wait's callback then runs as if it had ended on time. */
-static void end_overdue_wait(struct hr_outbound *outbound)
-{
-    bool is_waiting = outbound->state == DIALING || outbound->state == PAUSED;
-    if (is_waiting && hr_steady_ms() > outbound->due_at + OVERDUE_MS) {
-        nng_aio_cancel(outbound->state == DIALING ? outbound->dial : outbound->pause);
-    }
-}
-
-/* nng 1.5.2 may report a dial as done while it still awaits its answer: its poller can see the socket before the
+/* The wait's callback then runs as if it had ended on time.
+ *
+ * nng 1.5.2 may report a dial as done while it still awaits its answer: its poller can see the socket before the
  * connect, and takes the hang-up of an unconnected socket for the result. In cleartext, nothing else delays a greeting.
- */
-static uint64_t acknowledgement_ms(const struct hr_outbound *outbound)
+ * With TLS, the watchdog ends such a dial as a slow handshake. */
+static void end_overdue_wait(struct hr_outbound *outbound, uint64_t now)
 {
-    if (outbound->has_greeted) {
-        return HR_OUTBOUND_UNACKNOWLEDGED_MS;
+    if (now <= outbound->due_at + OVERDUE_MS) {
+        return;
     }
-    return outbound->config.tls != NULL ? HR_OUTBOUND_HANDSHAKE_MS : HR_OUTBOUND_DIAL_MS;
-}
-
-/* Call for each new packet. One that follows an acknowledgement closely gets none of its own, and a peer that has sent
- * nothing but its greeting is of an earlier release. */
-static void await_acknowledgement(struct hr_outbound *outbound, uint64_t now)
-{
-    if (outbound->unacknowledged_since != 0) {
-        if (now - outbound->unacknowledged_since > acknowledgement_ms(outbound)) {
-            break_off(outbound);
-        }
-    } else if (outbound->received_bytes > HR_FRAME_HEAD_BYTES && now - outbound->received_at > HR_FRAME_ACK_MS) {
-        outbound->unacknowledged_since = now;
+    if (outbound->state == DIALING || outbound->state == PAUSED) {
+        nng_aio_cancel(outbound->state == DIALING ? outbound->dial : outbound->pause);
+    } else if (outbound->config.tls == NULL && !outbound->has_greeted) {
+        break_off(outbound);
     }
 }
 
@@ -369,15 +350,10 @@ bool hr_outbound_put(struct hr_outbound *outbound, struct hr_span packet)
 {
     (void)pthread_mutex_lock(&outbound->lock);
     uint64_t now = hr_steady_ms(); /* under the lock, so that it is not before a time that a callback has noted */
-    end_overdue_wait(outbound);
-    await_acknowledgement(outbound, now);
-    if (outbound->unheard_since != 0 && now - outbound->unheard_since > HR_OUTBOUND_SILENT_MS) {
+    if (outbound->state == OPEN && !hr_watchdog_put(&outbound->watchdog, now)) {
         break_off(outbound);
-        outbound->unheard_since = 0;
     }
-    if (outbound->unheard_since == 0) {
-        outbound->unheard_since = now;
-    }
+    end_overdue_wait(outbound, now);
     bool is_queued = queue(outbound, packet, now);
     start_next(outbound);
     (void)pthread_mutex_unlock(&outbound->lock);
@@ -387,19 +363,12 @@ bool hr_outbound_put(struct hr_outbound *outbound, struct hr_span packet)
 void hr_outbound_heard(struct hr_outbound *outbound)
 {
     (void)pthread_mutex_lock(&outbound->lock);
-    outbound->unheard_since = 0;
-    outbound->was_heard |= outbound->state == OPEN;
-    end_overdue_wait(outbound);
-    (void)pthread_mutex_unlock(&outbound->lock);
-}
-
-void hr_outbound_renew(struct hr_outbound *outbound)
-{
-    (void)pthread_mutex_lock(&outbound->lock);
-    if (outbound->state == OPEN && hr_steady_ms() - outbound->opened_at > HR_OUTBOUND_SILENT_MS) {
-        break_off(outbound);
-        start_next(outbound);
+    uint64_t now = hr_steady_ms();
+    if (outbound->state == OPEN) {
+        hr_watchdog_heard(&outbound->watchdog, now);
     }
+    outbound->redial_at = 0; /* a proxy in front of a node that was down fails handshakes too */
+    end_overdue_wait(outbound, now);
     (void)pthread_mutex_unlock(&outbound->lock);
 }
 

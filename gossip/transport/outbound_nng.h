@@ -1,11 +1,10 @@
 /* Outbound: sends gossip packets to one address, and reconnects whenever the connection fails.
  *
  * nng's sockets reconnect with TCP's backoff: after a cut that drops packets, attempts may be two minutes apart, even
- * once it has healed. Here a connection is abandoned if dialling takes longer than HR_OUTBOUND_DIAL_MS, the peer is not
- * heard for HR_OUTBOUND_SILENT_MS, or it acknowledges nothing (frame.h) for HR_OUTBOUND_UNACKNOWLEDGED_MS, as when this
- * flow alone has died. The next one starts without that backoff. A host name is resolved for each
- * attempt (resolver.h), and its addresses are tried in turn. nng only gets numeric addresses, because its four resolver
- * threads serve all dials.
+ * once it has healed. Here a connection is abandoned if dialling takes longer than HR_OUTBOUND_DIAL_MS, or an answer is
+ * overdue (watchdog.h). The next one starts without that backoff. A host name is resolved for each attempt
+ * (resolver.h), its addresses are tried in turn, and one that the name has lost is left. nng only gets numeric
+ * addresses, because its four resolver threads serve all dials.
  *
  *   IDLE -> DIALING -> OPEN -> BROKEN -> PAUSED -> IDLE; a failed dial goes straight to PAUSED
  *
@@ -24,12 +23,10 @@
 #include "gossip/swim/member.h"
 
 #define HR_OUTBOUND_DIAL_MS 2000
-#define HR_OUTBOUND_SILENT_MS 2000
-#define HR_OUTBOUND_UNACKNOWLEDGED_MS 5000 /* long enough for TCP to repeat a segment three times between regions */
-#define HR_OUTBOUND_HANDSHAKE_MS 30000     /* instead, in a TLS handshake: a new one adds to the load */
 #define HR_OUTBOUND_WAIT_MS 5000
 #define HR_OUTBOUND_PAUSE_MS_MIN 10 /* after a failure; it doubles */
 #define HR_OUTBOUND_PAUSE_MS_MAX 250
+#define HR_OUTBOUND_HANDSHAKE_PAUSES 8 /* so many follow a failed TLS handshake, unless the peer is heard */
 
 struct hr_outbound;
 
@@ -48,9 +45,6 @@ bool hr_outbound_put(struct hr_outbound *outbound, struct hr_span packet);
 
 /* Reports a packet from that address. It came over another connection, so it only shows that the peer is in reach. */
 void hr_outbound_heard(struct hr_outbound *outbound);
-
-/* Reconnects, unless the connection is recent. Call it when the peer reportedly does not hear this node. */
-void hr_outbound_renew(struct hr_outbound *outbound);
 
 /* Replaces config.tls for later connections. The previous one is no longer borrowed. */
 void hr_outbound_set_tls(struct hr_outbound *outbound, nng_tls_config *tls);

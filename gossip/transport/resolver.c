@@ -136,3 +136,11 @@ bool hr_resolver_pick(const char *host, uint32_t attempt, char ret_address[HR_RE
     memcpy(ret_address, address, strlen(address) + 1);
     return true;
 }
+
+bool hr_resolver_has_moved(const char *host, const char *address)
+{
+    struct hr_host_addresses resolved;
+    hr_resolver_lookup(host, 5 * HR_NS_PER_S, &resolved);
+    return resolved.count > 0 &&
+           bsearch(address, resolved.addresses, resolved.count, HR_RESOLVER_ADDRESS_BYTES, compare_addresses) == NULL;
+}

@@ -31,4 +31,7 @@ void hr_resolver_lookup(const char *host, hr_ns age_ns_max, struct hr_host_addre
 /* The address for a connection attempt: successive attempts go through all of them. False: none is known yet. */
 bool hr_resolver_pick(const char *host, uint32_t attempt, char ret_address[HR_RESOLVER_ADDRESS_BYTES]);
 
+/* True if the host has addresses, and this is none of them. It asks DNS at most every 5 s. */
+bool hr_resolver_has_moved(const char *host, const char *address);
+
 #endif

@@ -68,7 +68,6 @@ struct hr_worker {
     uint64_t ticket;      /* the core's ticket for the batch being committed */
     uint64_t dropped;     /* packets that could not be passed to another worker */
     uint64_t waiting;     /* requests that the core will answer later */
-    uint64_t incarnation; /* this node's, when last checked */
     hr_ns connect_at;     /* with cluster.tls: next check of the connections to the region */
     hr_ns retry_at;       /* SAVING: earliest retry after a store failure */
     hr_ns phase_ends_at;

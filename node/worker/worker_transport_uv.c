@@ -178,17 +178,6 @@ static void note_heard(struct hr_worker *worker, uint32_t from)
     }
 }
 
-/* A new incarnation means that this node refuted a suspicion, so some nodes were not receiving from it. */
-static void note_refutation(struct hr_worker *worker)
-{
-    const struct hr_members *members = worker->gossip != NULL ? hr_core_members(worker->config.core) : NULL;
-    uint64_t incarnation = members != NULL ? members->all[members->self].incarnation : worker->incarnation;
-    if (worker->incarnation != incarnation) {
-        worker->incarnation = incarnation;
-        hr_gossip_renew(worker->gossip);
-    }
-}
-
 void hr_worker_take_packets(struct hr_worker *worker, struct hr_now now)
 {
     struct hr_span packet;
@@ -203,7 +192,6 @@ void hr_worker_take_packets(struct hr_worker *worker, struct hr_now now)
             break;
         }
     }
-    note_refutation(worker);
 }
 
 /* Reads the clock after each message has arrived, so that `now` is never before the message's timestamp. */

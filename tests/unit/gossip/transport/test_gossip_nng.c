@@ -1,6 +1,7 @@
 /* Gossip over nng: packets arrive over TCP and TLS, sending never waits, and closing leaves nothing behind. */
 #include <arpa/inet.h>
 #include <dirent.h>
+#include <mbedtls/version.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -686,6 +687,62 @@ static void over_tls_only_nodes_under_the_same_ca_meet(void **state)
     remove_identities(&ids);
 }
 
+/* The pauses are 10, 80, 640 and then 2,000 ms or more. */
+static void a_refused_handshake_is_repeated_less_and_less_often(void **state)
+{
+    (void)state;
+    struct identities ids;
+    if (!run("openssl version >/dev/null 2>&1")) {
+        print_message("skipped: openssl is not installed\n");
+        skip();
+    }
+    assert_true(make_identities(&ids));
+    static struct end node, stranger;
+    open_end(&node, secure(&ids, CA, NODE));
+    open_end(&stranger, secure(&ids, CA, OTHER_NODE));
+    assert_true(send_text(&stranger, &node, "in vain"));
+    assert_true(await_tls_failure(&node));
+    assert_false(await(&node, 1, 3));
+    assert_in_range(hr_gossip_counts(node.gossip).tls_failures, 1, 6);
+    hr_gossip_leave(node.gossip);
+    hr_gossip_leave(stranger.gossip);
+    remove_identities(&ids);
+}
+
+static bool exchanges_keys_on(const struct identities *ids, const struct end *end, const char *bits)
+{
+    return run("openssl s_client -tls1_2 -curves P-256:P-384:P-521 -connect 127.0.0.1:%u -cert %s -key %s "
+               "</dev/null 2>&1 | grep -q 'Temp Key: .* %s bits'",
+               hr_gossip_port(end->gossip), ids->files[NODE], ids->files[NODE_KEY], bits);
+}
+
+static void keys_are_exchanged_on_p256_and_certificates_may_have_other_curves(void **state)
+{
+    (void)state;
+    struct identities ids;
+    if (!run("openssl version >/dev/null 2>&1")) {
+        print_message("skipped: openssl is not installed\n");
+        skip();
+    }
+    assert_true(make_identities(&ids));
+    static const char *const curves[] = {"P-256", "P-384", "P-521"};
+    static struct end rsa, ends[COUNT(curves)];
+    open_end(&rsa, secure(&ids, CA, NODE));
+    for (size_t i = 0; i < COUNT(curves); i++) {
+        assert_true(run("openssl req -newkey ec -pkeyopt ec_paramgen_curve:%s -nodes -subj /CN=node -keyout %s "
+                        "2>/dev/null | openssl x509 -req -CA %s -CAkey %s -days 2 -out %s 2>/dev/null",
+                        curves[i], ids.files[OTHER_NODE_KEY], ids.files[CA], ids.files[CA_KEY], ids.files[OTHER_NODE]));
+        open_end(&ends[i], secure(&ids, CA, OTHER_NODE));
+        assert_true(send_text(&ends[i], &rsa, "there") && send_text(&rsa, &ends[i], "back"));
+        assert_true(await(&rsa, i + 1, ARRIVAL_S) && await(&ends[i], 1, ARRIVAL_S));
+        assert_true(exchanges_keys_on(&ids, &ends[i], i > 0 && MBEDTLS_VERSION_MAJOR < 3 ? "521" : "256"));
+        hr_gossip_leave(ends[i].gossip);
+    }
+    assert_true(exchanges_keys_on(&ids, &rsa, "256"));
+    hr_gossip_leave(rsa.gossip);
+    remove_identities(&ids);
+}
+
 static bool swap_tls(struct end *end, struct hr_gossip_config files)
 {
     struct hr_gossip_tls tls;
@@ -781,6 +838,8 @@ int main(void)
         cmocka_unit_test(a_part_of_a_packet_is_acknowledged),
         cmocka_unit_test(a_port_that_accepts_both_still_checks_certificates),
         cmocka_unit_test(over_tls_only_nodes_under_the_same_ca_meet),
+        cmocka_unit_test(a_refused_handshake_is_repeated_less_and_less_often),
+        cmocka_unit_test(keys_are_exchanged_on_p256_and_certificates_may_have_other_curves),
         cmocka_unit_test(new_credentials_serve_new_connections_and_open_ones_stay),
         cmocka_unit_test(a_file_of_tls_that_cannot_be_read_is_a_problem_with_a_reason),
         cmocka_unit_test(who_has_left_takes_nothing_more),
