@@ -1,16 +1,10 @@
 #!/bin/sh
 # site/build.sh: builds the manual as a static site in build/site. Open its index.html, or copy the folder to any web
 # server. The build fails on a broken link or anchor, on a page that mkdocs.yml's navigation lacks, and on anything that
-# a browser would load from another host. It needs Python 3.11 with venv, and installs MkDocs into build/site-tools.
+# a browser would load from another host. It needs Python 3.11 with venv, and installs MkDocs into the user's cache.
 set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)"
-tools=build/site-tools
+tools=$(python3 -B tests/lint/fetch.py pip site site/requirements.txt)
 
-if ! cmp -s site/requirements.txt $tools/requirements.txt; then
-    python3 -m venv --clear $tools
-    $tools/bin/pip install --quiet --disable-pip-version-check --no-deps -r site/requirements.txt
-    cp site/requirements.txt $tools/requirements.txt
-fi
-
-NO_MKDOCS_2_WARNING=1 $tools/bin/python -B -m mkdocs build --config-file site/mkdocs.yml
+NO_MKDOCS_2_WARNING=1 "$tools/python" -B -m mkdocs build --config-file site/mkdocs.yml
 echo "The site is in build/site: open build/site/index.html"

@@ -85,10 +85,11 @@ def conda(build, name, version, program=None):
     return fetched(build, name, version, fetch) / "bin" / (program or name)
 
 
-def pypi(build, name, requirements):
-    """The bin folder of a virtual environment with the packages of a requirements file."""
+def pypi(build, name, *requirements):
+    """The bin folder of a virtual environment with the packages of requirements files."""
     def fetch(folder):
         run([sys.executable, "-m", "venv", folder])
-        run([folder / "bin" / "pip", "install", "-q", "--no-deps", "--only-binary", ":all:", "-r", requirements])
-    pinned = pathlib.Path(requirements).read_text(encoding="utf-8")
+        run([folder / "bin" / "pip", "install", "-q", "--no-deps", "--only-binary", ":all:",
+             *(f"--requirement={file}" for file in requirements)])
+    pinned = "".join(pathlib.Path(file).read_text(encoding="utf-8") for file in requirements)
     return fetched(build, name, f"{sys.base_prefix} {platform.python_version()} {pinned}", fetch) / "bin"

@@ -25,13 +25,10 @@ for module in clients/go clients/go/headroomgrpc clients/go/headroomecho clients
     go run -C $module $staticcheck ./... || status=1
 done
 
-if ! cmp -s clients/node/package-lock.json $copy/node_modules/installed.json; then
-    mkdir -p $copy
-    cp clients/node/package.json clients/node/package-lock.json $copy
-    (cd $copy && npm ci --silent --prefer-offline --ignore-scripts --no-audit --no-fund)
-    cp clients/node/package-lock.json $copy/node_modules/installed.json
-fi
-find $copy -mindepth 1 -maxdepth 1 ! -name node_modules -exec rm -rf {} +
+modules=$(python3 -B tests/lint/fetch.py npm lint-node clients/node)
+rm -rf $copy
+mkdir -p $copy
+ln -s "$modules" $copy/node_modules
 tar -C clients/node --exclude node_modules --exclude dist -cf - . | tar -C $copy -xf -
 cp tests/interop/adapters/node/adapter.mjs bench/middleware_node/app.mjs $copy
 (cd $copy && node_modules/.bin/tsc --strict) || status=1

@@ -1,5 +1,5 @@
 #!/bin/sh
-# check_web.sh: eslint and tsc on the dashboard's JavaScript. Both are installed into build/lint-web, as pinned in
+# check_web.sh: eslint and tsc on the dashboard's JavaScript. Both are installed into the user's cache, as pinned in
 # tests/lint/web/package-lock.json.
 set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)"
@@ -7,12 +7,10 @@ pinned=tests/lint/web
 tools=build/lint-web
 
 command -v npm >/dev/null || sh deploy/install-packages.sh web
-if ! cmp -s $pinned/package-lock.json $tools/installed.json; then
-    mkdir -p $tools
-    cp $pinned/package.json $pinned/package-lock.json $tools
-    (cd $tools && npm ci --silent --ignore-scripts --no-audit --no-fund)
-    cp $pinned/package-lock.json $tools/installed.json
-fi
+modules=$(python3 -B tests/lint/fetch.py npm lint-web $pinned)
+rm -rf $tools
+mkdir -p $tools
+ln -s "$modules" $tools/node_modules
 cp $pinned/eslint.config.mjs $tools # its imports are looked up from where it lies
 
 status=0

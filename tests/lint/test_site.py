@@ -1,4 +1,4 @@
-"""The site's configuration and hooks, on a small tree with planted faults. Run it with build/site-tools/bin/python."""
+"""The site's configuration and hooks, on a small tree with planted faults. Run it with `.ci/run site`."""
 import pathlib
 import shutil
 import subprocess

@@ -12,7 +12,7 @@ headers=$(clang-14 -M -MT x -std=c11 -D_GNU_SOURCE -I. -I"$build/generated" -I/u
 
 inputs() {
     printf '%s\n' "${headers#x:}" | tr -s ' \134' '\n' | grep .
-    git -c safe.directory="$PWD" ls-files '*.clang-tidy' cmake/HeadroomOptions.cmake
+    sh tests/lint/files.sh '*.clang-tidy' cmake/HeadroomOptions.cmake
 }
 
 key=$({
