@@ -1,18 +1,18 @@
 #!/bin/sh
 # tests/fuzz/run.sh [SECONDS [NAME...]]: runs each fuzz target of the preset `fuzz`, or those named (fuzz_NAME), for so
 # long (60 by default), as many at once as there are processors. Prints seed and executions; an input that fails is
-# left in build/fuzz/findings. HEADROOM_FUZZ_SEED repeats a run.
+# left in build/fuzz/findings. HEADROOM_FUZZ_SEED sets the seed.
 set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)"
 
-# run_target PROGRAM SECONDS SEED: on a copy of the seeds, so that what libFuzzer adds stays out of the tree.
+# run_target PROGRAM SECONDS SEED: libFuzzer adds inputs to the first corpus, in the user's cache, for the next run.
 run_target() {
     name=$(basename "$1")
-    corpus=$(mktemp -d)
-    trap 'rm -rf "$corpus"' EXIT
-    cp "tests/fuzz/corpus/${name#fuzz_}"/* "$corpus"
+    corpus=${XDG_CACHE_HOME:-$HOME/.cache}/headroom/corpus/${name#fuzz_}
+    mkdir -p "$corpus"
     if "$1" -max_total_time="$2" -seed="$3" -rss_limit_mb=2048 -timeout=10 -print_final_stats=1 \
-        -artifact_prefix="build/fuzz/findings/$name-" "$corpus" >"build/fuzz/$name.log" 2>&1; then
+        -artifact_prefix="build/fuzz/findings/$name-" "$corpus" "tests/fuzz/corpus/${name#fuzz_}" \
+        >"build/fuzz/$name.log" 2>&1; then
         executions=$(sed -n 's/^stat::number_of_executed_units: *//p' "build/fuzz/$name.log")
         echo "$name: seed $3, $executions executions in $2 s, no finding"
     else
