@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs missing packages, builds with the address and undefined behaviour sanitizers, and runs tests. It prints its
-# progress, a summary, the output of the tests that fail, and what was skipped and why.
+# Installs missing packages, builds, and runs tests. It prints its progress, a summary, the output of the tests that
+# fail, and what was skipped and why. When CI is set, it builds with the address and undefined behaviour sanitizers.
 #
 #   tests/run.sh                    the unit tests, except those labelled heavy, and one test of a real cluster
 #   tests/run.sh --all [ARGUMENT]   every test but the full-scale runs of .ci/long
@@ -16,9 +16,11 @@ if [ "${1:-}" = --selection ]; then
     echo "$selection"
     exit 0
 fi
+preset=quick
+[ -z "${CI:-}" ] || preset=asan
 if [ -n "${SUDO_USER:-}" ]; then
     . deploy/leave-root.sh
-    leave_root 'build test' build/asan tests/run.sh "$@"
+    leave_root 'build test' build/$preset tests/run.sh "$@"
 fi
 jobs=$(nproc)
 began=$(date +%s)
@@ -34,12 +36,12 @@ elif [ "$1" = --all ]; then
 fi
 
 sh deploy/install-packages.sh build test
-echo 'building with sanitizers in build/asan'
-bash tests/quiet.sh cmake --preset asan -DBUILD_TESTING=ON
+echo "building in build/$preset"
+bash tests/quiet.sh cmake --preset $preset -DBUILD_TESTING=ON
 # shellcheck disable=SC2086 # one word for each target
-bash tests/quiet.sh --progress cmake --build --preset asan --parallel "$jobs" --target $targets
+bash tests/quiet.sh --progress cmake --build --preset $preset --parallel "$jobs" --target $targets
 echo 'testing'
 status=0
-sh tests/ctest.sh --progress --preset asan --parallel "$jobs" "$@" || status=$?
+sh tests/ctest.sh --progress --preset $preset --parallel "$jobs" "$@" || status=$?
 echo "$(($(date +%s) - began)) s in all"
 exit $status
