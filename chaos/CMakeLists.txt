@@ -16,30 +16,14 @@ install(FILES "${PROJECT_SOURCE_DIR}/docs/man/headroom-chaos.1" DESTINATION "${C
 add_subdirectory(strict_sim)
 
 if(BUILD_TESTING)
-  add_test(NAME chaos/fallback
-    COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/fallback.sh" "$<TARGET_FILE:headroom-chaos>" 3)
-  set_tests_properties(chaos/fallback PROPERTIES LABELS sim TIMEOUT 900)
-  add_test(NAME chaos/hot COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/hot.sh" "$<TARGET_FILE:headroom-chaos>" 2)
-  set_tests_properties(chaos/hot PROPERTIES LABELS sim TIMEOUT 900)
-  add_test(NAME chaos/incidents
-    COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/incidents.sh" "$<TARGET_FILE:headroom-chaos>")
-  set_tests_properties(chaos/incidents PROPERTIES LABELS sim TIMEOUT 900)
-  add_test(NAME chaos/operator
-    COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/operator.sh" "$<TARGET_FILE:headroom-chaos>")
-  set_tests_properties(chaos/operator PROPERTIES LABELS sim TIMEOUT 900)
-  find_package(Python3 REQUIRED COMPONENTS Interpreter)
-  add_test(NAME chaos/scaling
-    COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/scripts/scaling.py" "$<TARGET_FILE:headroom-chaos>")
-  set_tests_properties(chaos/scaling PROPERTIES LABELS "sim;slow" TIMEOUT 1800)
-
-  # The rows share the seeds that once found a fault. chaos/smoke adds new ones, and checks that every fault has struck.
-  set(smoke sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/smoke.sh")
-  set(notes "${CMAKE_CURRENT_BINARY_DIR}/smoke")
-  set(rows 8)
-  foreach(row RANGE 1 ${rows})
-    add_test(NAME chaos/smoke_${row} COMMAND ${smoke} --row ${row} ${rows} "${notes}" "$<TARGET_FILE:headroom-chaos>")
-    set_tests_properties(chaos/smoke_${row} PROPERTIES LABELS sim TIMEOUT 3000 FIXTURES_SETUP smoke_rows)
+  set(chaos "$<TARGET_FILE:headroom-chaos>")
+  headroom_test(chaos/fallback scripts/fallback.sh ${chaos} 3 LABELS sim)
+  headroom_test(chaos/hot scripts/hot.sh ${chaos} 2 LABELS sim)
+  headroom_test(chaos/incidents scripts/incidents.sh ${chaos} LABELS sim)
+  headroom_test(chaos/operator scripts/operator.sh ${chaos} LABELS sim)
+  headroom_test(chaos/every_fault scripts/every_fault.sh ${chaos} LABELS sim)
+  headroom_test(chaos/scaling scripts/scaling.py ${chaos} LABELS sim slow)
+  foreach(quarter RANGE 1 4)
+    headroom_test(chaos/smoke_${quarter} scripts/smoke.sh ${chaos} ${quarter} 4 LABELS sim)
   endforeach()
-  add_test(NAME chaos/smoke COMMAND ${smoke} --after-rows "${notes}" "$<TARGET_FILE:headroom-chaos>" 4)
-  set_tests_properties(chaos/smoke PROPERTIES LABELS sim TIMEOUT 3000 FIXTURES_REQUIRED smoke_rows)
 endif()

@@ -2,7 +2,7 @@
 # ctest.sh [--progress] CTEST-ARGUMENT...: runs ctest through quiet.sh, and then prints what was skipped and why.
 #
 # When CI is set, a skip that skips.txt does not list is a failure. When HEADROOM_TEST_TIMES names a file, a line with
-# each test's wall time in seconds, its result and its name is appended to it.
+# each test's wall seconds, CPU seconds (from timed.sh), result and name is appended to it.
 set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
 progress=
@@ -20,7 +20,10 @@ bash "$here/quiet.sh" ${progress:+"$progress"} ctest --no-label-summary --output
     --test-output-size-passed $output_bytes_max --test-output-size-failed $output_bytes_max "$@" || status=$?
 
 if [ -n "${HEADROOM_TEST_TIMES:-}" ]; then
-    awk -F '"' '/^\t<testcase / { printf "%.2f\t%s\t%s\n", $6, $8, $2 }' "$report" >>"$HEADROOM_TEST_TIMES"
+    awk '/^\t<testcase / { split($0, quoted, "\""); cpu = "-" }
+        /^CPU seconds: / { cpu = sprintf("%.2f", $3 + $4) }
+        /^\t<\/testcase>/ { printf "%.2f\t%s\t%s\t%s\n", quoted[6], cpu, quoted[8], quoted[2] }
+    ' "$report" >>"$HEADROOM_TEST_TIMES"
 fi
 awk -v list="${CI:+$here/skips.txt}" -f "$here/skips.awk" "$report" || status=1
 exit "$status"

@@ -76,7 +76,7 @@ BEGIN {
 {
     gsub(/^\t\t<system-out>|<\/system-out>$/, "")
     $0 = unescape($0)
-    if (NF > 0) {
+    if (NF > 0 && !/^CPU seconds: /) {
         last_line = $0
     }
 }

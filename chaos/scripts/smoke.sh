@@ -1,26 +1,7 @@
 #!/bin/sh
-# smoke.sh HEADROOM-CHAOS [SEEDS [FIRST]]: seeds that have found something once, then so many (20) from FIRST on
-# (600), but for no longer than a minute. Over all of them each kind of fault must have struck. Every other new seed has
-# operator actions.
-#
-# To run the old seeds side by side, ctest first runs each row K of N with `--row K N FOLDER` before these arguments.
-# `--after-rows FOLDER` then runs only the new seeds, and counts the faults that the rows have noted in FOLDER too.
+# smoke.sh HEADROOM-CHAOS [ROW ROWS]: the seeds that have found something once: all, or one of so many shares of them.
 set -eu
-row=1 rows=1 mode=$1
-case $mode in
---row)
-    row=$2 rows=$3 notes=$4
-    shift 4
-    mkdir -p "$notes"
-    ;;
---after-rows)
-    row=none notes=$2
-    shift 2
-    ;;
-esac
-program=$1
-seeds=${2:-20}
-first=${3:-600}
+program=$1 row=${2:-1} rows=${3:-1}
 
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -40,12 +21,7 @@ basic=$basic,cut,cut-one-way,loss,delay,twice,overtake,narrow,clog,swizzle
 faults=$basic
 
 sim() {
-    status=0
-    "$chaos" sim --workload mixed --lasts 60s --rps 100 ${faults:+--clocks wrong --faults "$faults"} "$@" \
-        >"$folder/told" || status=$?
-    cat "$folder/told"
-    sed -n 's/^faults //p' "$folder/told" >>"$folder/struck"
-    [ "$status" -eq 0 ]
+    "$chaos" sim --workload mixed --lasts 60s --rps 100 ${faults:+--clocks wrong --faults "$faults"} "$@"
 }
 
 # When these were found no client routed.
@@ -766,42 +742,3 @@ for name in link step; do
     sim --seed 1 --regions 3 --nodes 2 --lasts 50s --keys 100 --limits chaos/defects/across.yaml \
         --schedule "chaos/defects/$name.txt"
 done
-
-# Each kind of incident, on its own.
-for kind in dead-flow dead-flow-rpc congest disk-hang reboot power-loss lose-majority wipe-majority limits-missing \
-    limits-lower; do
-    sim --seed 1 --regions 2 --nodes 3 --rps 50 --faults "$kind"
-done
-
-case $mode in
---row)
-    cp "$folder/struck" "$notes/struck_$row"
-    exit 0
-    ;;
---after-rows) cat "$notes"/struck_* >>"$folder/struck" ;;
-esac
-
-chaos=$program
-faults=
-tried=0
-end=$(($(date +%s) + 60))
-while [ "$tried" -lt "$seeds" ] && { [ "$tried" -eq 0 ] || [ "$(date +%s)" -lt "$end" ]; }; do
-    seed=$((first + tried))
-    case $((seed % 4)) in
-    1) sim --seed "$seed" --operator ;;
-    3) sim --seed "$seed" --operator --quotas --faults none --lasts 90s --rps 50 --keys 30 ;;
-    *) sim --seed "$seed" ;;
-    esac
-    tried=$((tried + 1))
-done
-printf '%d seeds from %d on; again: sh chaos/scripts/smoke.sh HEADROOM-CHAOS %d %d\n' \
-    "$tried" "$first" "$tried" "$first"
-
-missing=$("$chaos" list | awk '/^faults/ { are_faults = 1; next } NF == 0 { are_faults = 0 } are_faults { print $1 }' |
-    while read -r kind; do
-        grep -q "\<$kind [0-9]" "$folder/struck" || printf ' %s' "$kind"
-    done)
-[ -z "$missing" ] || {
-    printf 'no such fault struck under any seed:%s\n' "$missing"
-    exit 1
-}

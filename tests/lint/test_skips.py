@@ -35,7 +35,7 @@ add_test(passes sh -c "echo 'lines were skipped: 2'")
 add_test(whole sh -c "echo 'skipped: no root' && exit 77")
 add_test(silent sh -c "exit 77")
 set_tests_properties(whole silent PROPERTIES SKIP_RETURN_CODE 77)
-add_test(matched sh -c "echo 'it needs root' && exit 1")
+add_test(matched bash timed.sh sh -c "echo 'it needs root' && exit 1")
 set_tests_properties(matched PROPERTIES SKIP_REGULAR_EXPRESSION "needs root")
 add_test(off true)
 set_tests_properties(off PROPERTIES DISABLED ON)
@@ -54,7 +54,7 @@ SKIPS = ["whole: no root", "silent: no reason given", "matched: it needs root", 
 class Skips(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in "ctest.sh", "quiet.sh", "skips.awk":
+        for name in "ctest.sh", "quiet.sh", "skips.awk", "timed.sh":
             shutil.copy(TESTS / name, self.folder)
         for name, text in {"CTestTestfile.cmake": PROJECT, "cases.py": CASES, "cmocka.txt": CMOCKA}.items():
             (self.folder / name).write_text(text)
@@ -81,11 +81,15 @@ class Skips(unittest.TestCase):
                 self.assertEqual(self.ctest([line], "-R", "whole", CI="true")[0], status)
 
     def test_a_failed_test_fails_the_run_and_each_time_is_kept(self):
-        (self.folder / "CTestTestfile.cmake").write_text("add_test(waits sleep 0.2)\nadd_test(fails false)\n")
+        (self.folder / "CTestTestfile.cmake").write_text(f"""
+            add_test(waits bash timed.sh sleep 0.2)
+            add_test(fails bash timed.sh false)
+            add_test(spins bash timed.sh "{sys.executable}" -c "import time\nwhile time.process_time() < 0.3: pass")""")
         self.assertNotEqual(self.ctest([], CI="true", HEADROOM_TEST_TIMES="times")[0], 0)
         rows = [line.split("\t") for line in (self.folder / "times").read_text().splitlines()]
-        self.assertEqual([row[1:] for row in rows], [["run", "waits"], ["fail", "fails"]])
+        self.assertEqual([row[2:] for row in rows], [["run", "waits"], ["fail", "fails"], ["run", "spins"]])
         self.assertGreaterEqual(float(rows[0][0]), 0.2)
+        self.assertEqual([float(row[1]) >= 0.2 for row in rows], [False, False, True])
 
 
 if __name__ == "__main__":

@@ -1,44 +1,28 @@
 # The engine against an independent model, over random and adversarial streams. The full run, about three minutes:
 #   python3 tests/model/run.py BUILD/tests/model/stream --decisions 1000000
-find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 
 add_executable(model_stream stream.c)
 target_link_libraries(model_stream PRIVATE headroom_options hr_limiter hr_command)
 set_target_properties(model_stream PROPERTIES OUTPUT_NAME stream)
 
-add_test(NAME model/selftest COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/selftest.py")
-add_test(NAME model/quick
-  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
-          --seed 1 --decisions 60000)
+headroom_test(model/selftest selftest.py)
+headroom_test(model/quick run.py $<TARGET_FILE:model_stream> --seed 1 --decisions 60000)
 # The clock steps back after a release that finds no lease.
-add_test(NAME model/idle_release
-  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
-          --seed 4291600775 --episode 40)
+headroom_test(model/idle_release run.py $<TARGET_FILE:model_stream> --seed 4291600775 --episode 40)
 # A quota in shadow is in debt, and a check costs 0.
-add_test(NAME model/shadow_debt
-  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
-          --seed 2 --episode 19)
+headroom_test(model/shadow_debt run.py $<TARGET_FILE:model_stream> --seed 2 --episode 19)
 # A dormant quota returns with another calendar, after its period has ended.
-add_test(NAME model/dormant_quota
-  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
-          --seed 3448099732 --episode 204)
+headroom_test(model/dormant_quota run.py $<TARGET_FILE:model_stream> --seed 3448099732 --episode 204)
 # A limit is lowered and then raised, and a bucket that has kept its first rate gets a peek.
-add_test(NAME model/raised_again
-  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
-          --seed 3621069190 --episode 176)
+headroom_test(model/raised_again run.py $<TARGET_FILE:model_stream> --seed 3621069190 --episode 176)
 
 # The policy language, through `headroom replay`. Without options it takes a new seed and a thousand episodes.
-add_test(NAME model/policy
-  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run_policy.py" $<TARGET_FILE:headroom>
-          --seed 1 --episodes 60)
+headroom_test(model/policy run_policy.py $<TARGET_FILE:headroom> --seed 1 --episodes 60)
 
 # borrow_from and max_wait_ms, in the same way.
-add_test(NAME model/sharing
-  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run_sharing.py" $<TARGET_FILE:headroom>
-          --seed 1 --episodes 40)
+headroom_test(model/sharing run_sharing.py $<TARGET_FILE:headroom> --seed 1 --episodes 40)
 
 # The zones of zoneinfo against Python's.
 add_executable(model_zone_answers zone_answers.c)
 target_link_libraries(model_zone_answers PRIVATE headroom_options hr_limiter)
-add_test(NAME model/zone
-  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/zone_oracle.py" $<TARGET_FILE:model_zone_answers>)
+headroom_test(model/zone zone_oracle.py $<TARGET_FILE:model_zone_answers>)

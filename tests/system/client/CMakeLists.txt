@@ -11,4 +11,4 @@ add_executable(client_example "${PROJECT_SOURCE_DIR}/clients/c/example/example.c
 target_link_libraries(client_example PRIVATE headroom_options libheadroom)
 
 headroom_scripts(client doors)
-set_tests_properties(client/cluster client/direct PROPERTIES LABELS region TIMEOUT 300 PROCESSORS 2)
+headroom_label(region client/cluster client/direct)

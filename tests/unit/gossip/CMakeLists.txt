@@ -9,6 +9,6 @@ set_tests_properties(unit/gossip/transport/gossip_nng PROPERTIES TIMEOUT 100 COS
 add_executable(unit_gossip_clock_steps transport/clock_steps.c "${PROJECT_SOURCE_DIR}/tests/lib/step_clock.c")
 target_link_libraries(unit_gossip_clock_steps PRIVATE hr_gossip_drivers headroom_cmocka)
 add_dependencies(unit_gossip unit_gossip_clock_steps)
-add_test(NAME unit/gossip/transport/clock_steps COMMAND unit_gossip_clock_steps)
+headroom_test(unit/gossip/transport/clock_steps unit_gossip_clock_steps LABELS unit)
 get_test_property(unit/gossip/transport/gossip_nng ENVIRONMENT suppressions)
-set_tests_properties(unit/gossip/transport/clock_steps PROPERTIES LABELS unit TIMEOUT 100 ENVIRONMENT "${suppressions}")
+set_tests_properties(unit/gossip/transport/clock_steps PROPERTIES TIMEOUT 100 ENVIRONMENT "${suppressions}")
