@@ -1,5 +1,6 @@
 #!/bin/sh
-# check_selections.sh must find a test that no part runs, and a part without tests. Each is planted in a copy of .ci.
+# check_selections.sh must find a test that no part runs, one that two run, and a part without tests. Each is planted
+# in a copy of .ci.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)
 folder=$(mktemp -d)
@@ -22,7 +23,10 @@ expect() {
     fi
 }
 
-expect 1 '.ci/long: scale_spent selects no test'
+expect 1 '.ci/long: packages selects no test'
 expect 0 'region/wan_planted: neither'
-sed -i '/^select_tests scale_wan /d' "$folder/.ci/long"
+expect 0 twice
+sed -i '/^select_tests scale /{p;s/scale/quiet/}' "$folder/.ci/long"
+expect 1 '.ci/long runs release/region/wan_planted twice'
+sed -i -E '/^select_tests (scale|quiet) /d' "$folder/.ci/long"
 expect 1 'region/wan_planted: neither'
