@@ -23,6 +23,7 @@ PER_SECOND = 1200
 NOT_NOW = ("UNAVAILABLE", "DEADLINE_EXCEEDED")
 SILENT_S = 0.5    # a node that owes an answer for so long is not asked, and others are asked instead
 RECONNECT_S = 0.05
+READ_S_MAX = 0.1
 DRAIN_S_MAX = 20
 WINDOW_S = 1.0    # what a crash forgets was admitted within that much before it (see forgettable)
 
@@ -150,8 +151,12 @@ class Load(threading.Thread):
         return [request for link in self.links for request in link.under_way.values() if not request.is_answered]
 
     def turn(self, seconds):
-        for key, _ in self.selector.select(seconds):
-            self.receive(key.data)
+        ready = self.selector.select(seconds)
+        end = time.monotonic() + READ_S_MAX
+        while ready and time.monotonic() < end:  # with TLS, one read takes one record
+            for key, _ in ready:
+                self.receive(key.data)
+            ready = self.selector.select(0)
         now = time.monotonic()
         for link in self.links:
             if link.client is None and now >= link.next_try and link.node.process is not None:

@@ -75,7 +75,7 @@ class Retries(case.Case):
                 self.decide(others, requests)
                 self.decide(others, requests)
             answers = unread.result() + self.decide(everyone, requests)
-            self.assertTrue(all(answer["allowed"] for answer in answers))
+            self.assertEqual([answer for answer in answers if not answer["allowed"]], [])
             # Load may stretch the pause into a failover, which loses the answers of the last flush interval.
             self.assert_charged_once(requests if self.inherited() == inherited else requests[66:])
 
@@ -147,7 +147,7 @@ class Retries(case.Case):
                               for answer in self.decide(pool, requests) if not answer["allowed"])
         print(f"{sent} checks, denied by {dict(denied)}")
         self.assertLessEqual(set(denied), {"shared", "late nodes"})
-        self.assertGreater(denied["shared"], 0)
+        self.assertGreater(sum(node.ask("status")["cluster"]["calls_late"] for node in self.nodes), 0)
         self.assertLess(denied.total(), sent)
 
 

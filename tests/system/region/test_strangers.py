@@ -227,7 +227,7 @@ class Stranger(case.Case):
         first = region.nodes[1]
         cluster.until("the first has stopped", lambda: first.process.poll() is not None, 6)
         self.assertEqual(first.process.poll(), 1, "a supervisor can tell that it should not start it again")
-        self.assertIn(f"level=error event=name_taken by={twin.gossip} what=", first.read_log())
+        self.assertIn(f"level=error event=name_taken by=tls+{twin.gossip} what=", first.read_log())
 
 
 if __name__ == "__main__":
