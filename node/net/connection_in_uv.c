@@ -336,8 +336,7 @@ static void note_partial(struct hr_connection *connection, hr_ns now)
     }
 }
 
-/* There is no room for a message that has arrived in part. */
-static void refuse_partial(struct hr_connection *connection, struct hr_span rest, hr_ns now)
+void hr_connection_refuse_partial(struct hr_connection *connection, struct hr_span rest, hr_ns now)
 {
     struct hr_session_event event;
     connection->all->stats.closed_full++;
@@ -365,7 +364,7 @@ static void serve_arrived(struct hr_connection *connection, struct hr_span arriv
     }
     struct hr_span rest = {arrived.at + used, arrived.bytes - used};
     if (!hr_connection_keep(connection, &rest, arrived.at == connection->kept)) {
-        refuse_partial(connection, rest, now.steady);
+        hr_connection_refuse_partial(connection, rest, now.steady);
         return;
     }
     note_partial(connection, now.steady);

@@ -309,6 +309,9 @@ bool hr_connection_keep(struct hr_connection *connection, struct hr_span *rest, 
 /* Makes room for so many more bytes where hr_connection_on_alloc points. False: there is none. */
 bool hr_connection_make_room(struct hr_connection *connection, size_t bytes);
 
+/* There is no room for an RPC message that has arrived in part. */
+void hr_connection_refuse_partial(struct hr_connection *connection, struct hr_span rest, hr_ns now);
+
 /* True if rpc.partial_max lets it hold so many more bytes. Closes older strangers to make room. */
 bool hr_connection_find_memory(struct hr_connection *connection, size_t bytes);
 

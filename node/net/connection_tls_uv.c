@@ -57,12 +57,24 @@ static void acknowledge_now(struct hr_connection *connection)
     }
 }
 
+/* There is no room for more of the request that has arrived in part. */
+static void refuse_kept(struct hr_connection *connection)
+{
+    struct hr_now now = hr_clock_now(connection->all->config.clock);
+    if (connection->coded != NULL) {
+        connection->all->stats.closed_full++;
+        hr_codec_connection_refuse(connection, HR_REFUSAL_NO_ROOM, now);
+    } else {
+        hr_connection_refuse_partial(connection, (struct hr_span){connection->kept, connection->kept_bytes},
+                                     now.steady);
+    }
+}
+
 static void take_ciphertext(struct hr_connection *connection, struct hr_span ciphertext)
 {
     struct hr_connections *all = connection->all;
     if (!hr_connection_make_room(connection, ciphertext.bytes + HR_TLS_RECORD_BYTES)) {
-        all->stats.closed_full++;
-        hr_connection_close(connection);
+        refuse_kept(connection);
         return;
     }
     uv_buf_t buffer = plaintext_buffer(connection);
