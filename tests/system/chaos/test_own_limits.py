@@ -73,7 +73,9 @@ class Simulated(Case):
                 self.assertEqual((usage["brief"]["figures"] > 0, usage["loss"]["figures"] > 0), (True, lags))
 
     def test_the_load_exhausts_every_limit_of_the_examples_and_one_node_decides_exactly(self):
-        for path in sorted(EXAMPLES.glob("*/limits.yaml")):
+        paths = sorted(EXAMPLES.glob("*/limits.yaml"))
+        self.assertTrue(paths)
+        for path in paths:
             with self.subTest(example=path.parent.name):
                 run = self.result(f"sim --limits {shlex.quote(str(path))} --regions 1 --nodes 1 --lasts 30s "
                                   "--faults none --rps 20000")

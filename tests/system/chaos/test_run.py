@@ -15,8 +15,9 @@ import tempfile
 import time
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib", "py"))
-import rpc  # noqa: E402  its folder is known only now
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
+import cluster  # noqa: E402  its folder is known only now
+import rpc  # noqa: E402
 
 BUILD = os.path.abspath(sys.argv[1])
 CHAOS = os.path.join(BUILD, "headroom-chaos")
@@ -104,6 +105,7 @@ class Run(unittest.TestCase):
                     stopped |= states
                 time.sleep(0.01)
         self.assertEqual((process.returncode, seen, resumed), (0, {"us-1", "us-2"}, False), self.lines(output))
+        self.assertIn("us-1", stopped)
         self.assertRegex(self.lines(output), r"(?s)s  starve us\n.*s  end of starve us\n")
 
     @staticmethod
@@ -226,33 +228,15 @@ class Run(unittest.TestCase):
             self.assertIn(b"swizzle", file.read())
 
     def test_clocks_can_be_set_only_where_the_node_file_allows_it(self):
-        for chaos in (True, False):
-            with self.subTest(chaos=chaos):
-                node_file = os.path.join(self.folder, f"{chaos}.yaml")
-                with open(node_file, "w", encoding="utf-8") as file:
-                    file.write(f'node: {{name: n, region: eu, data: "{chaos}"}}\nlisten: {{rpc: "127.0.0.1:0"}}\n'
-                               f'chaos: {"true" if chaos else "false"}\n')
-                self.clock_is_set(node_file, chaos)
-
-    def clock_is_set(self, node_file, chaos):
-        # pylint: disable-next=consider-using-with
-        process = subprocess.Popen([os.path.join(BUILD, "headroomd"), "--config", node_file], stderr=subprocess.PIPE,
-                                   text=True, cwd=self.folder)
-        try:
-            port = process.stderr.readline().split("rpc=127.0.0.1:")[1].split()[0]
-            client = rpc.Client(int(port))
-            uptime = client.ask("status")["uptime_ms"]
-            if chaos:
-                self.assertEqual(client.ask("chaos.clock", steady_offset_ms=3600000, wall_offset_ms=-5000),
-                                 {"set": True})
-                self.assertGreaterEqual(client.ask("status")["uptime_ms"], uptime + 3600000)
-            else:
-                with self.assertRaisesRegex(rpc.Refused, "PERMISSION_DENIED: the node's file does not say chaos: true"):
-                    client.ask("chaos.clock", wall_offset_ms=5000)
-            client.close()
-        finally:
-            process.terminate()
-            process.communicate(timeout=RUN_S_MAX)
+        [node] = self.enterContext(cluster.Cluster(BUILD, self.folder, "limits: []", size=1)).nodes
+        node.write(standalone=True, more="chaos: false")
+        with self.assertRaisesRegex(rpc.Refused, "PERMISSION_DENIED: the node's file does not say chaos: true"):
+            node.start().ask("chaos.clock", wall_offset_ms=5000)
+        node.stop()
+        node.write(standalone=True, more="chaos: true")
+        uptime = node.start().ask("status")["uptime_ms"]
+        self.assertEqual(node.ask("chaos.clock", steady_offset_ms=3600000, wall_offset_ms=-5000), {"set": True})
+        self.assertGreaterEqual(node.ask("status")["uptime_ms"], uptime + 3600000)
 
     def test_every_scenario_that_is_listed_can_be_printed_and_is_good(self):
         text = self.run_chaos("list").stdout

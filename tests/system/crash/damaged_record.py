@@ -47,7 +47,7 @@ def damaged(client):
 class Damage(case.Case):
     def lone_node(self):
         """A stopped node with one counter."""
-        node = Node(case.OPTIONS.build, f"{self.folder}/data", LIMITS)
+        node = Node(case.OPTIONS.build, self.folder, LIMITS)
         self.addCleanup(node.kill)
         node.start()
         client = node.client()

@@ -11,7 +11,8 @@ import sys
 import tempfile
 import time
 
-from node import Node, until
+from node import Node
+from cluster import until
 from rpc import Refused
 
 SIZE = "8m"
@@ -86,7 +87,7 @@ def use_up_room(client, filler):
             assert spend(client, "behind", f"filler {number}")
         return store_state(client) != "ok"
 
-    until("the store fails on a full disk", 60, fails)
+    until("the store fails on a full disk", fails)
 
 
 def check(node, filler):
@@ -100,8 +101,8 @@ def check(node, filler):
         assert spend(client, "behind", f"during {number % 10}")
     assert store_state(client) != "ok"
     os.unlink(filler)
-    until("a reserved limit is served again", 30, lambda: not is_unavailable(client, "after"))
-    until("the status is good again", 30, lambda: store_state(client) == "ok")
+    until("a reserved limit is served again", lambda: not is_unavailable(client, "after"), 30)
+    until("the status is good again", lambda: store_state(client) == "ok", 30)
     time.sleep(1)  # what was kept back is written
     node.kill()
     node.start()
@@ -127,8 +128,8 @@ def main():
             except subprocess.CalledProcessError as failure:
                 print("skipped: cannot make a small file system:", failure.stderr.decode().strip())
                 return
-            node = Node(sys.argv[1], os.path.join(disk, "data"), LIMITS)
-            node.log = os.path.join(folder, "log")
+            node = Node(sys.argv[1], folder, LIMITS)
+            node.data = os.path.join(disk, "data")
             try:
                 node.start()
                 check(node, os.path.join(disk, "filler"))

@@ -49,7 +49,7 @@ class FailingStore(case.Case):
 
     def start(self, layout, size=3, workers=1):
         """With a single owner, the last node is neither the owner nor the standby."""
-        region = self.prepare(self.region(LIMITS, size, deadline="5s", workers=workers))
+        region = self.prepare(self.region(LIMITS, size, deadline=cluster.COUNTING_DEADLINE, workers=workers))
         for node in region.nodes:
             node.write(layout=layout)
         cluster.start_all(region.nodes[:2])
@@ -92,6 +92,7 @@ class HandOver(FailingStore):
         refuse_writes(failing)
         for node in reversed(self.owner_first(good)):
             node.stop()
+        cluster.until("its writes fail", lambda: store(failing)["batches_failed"] > 0)
         self.assertNotEqual(failing.end(signal.SIGTERM), "it hung")
         self.restart(nodes)
 
@@ -131,7 +132,8 @@ class HandOver(FailingStore):
             return [isinstance(answer, dict) and answer["allowed"]
                     for answer in self.ask_all(["strict"], range(USERS), cost=cost)]
 
-        world = regions.World(case.OPTIONS.build, self.folder, STRICT, ("eu", "us"), size=3, deadline="5s")
+        world = regions.World(case.OPTIONS.build, self.folder, STRICT, ("eu", "us"), size=3,
+                              deadline=cluster.COUNTING_DEADLINE)
         nodes = self.prepare(self.enterContext(world).regions["eu"]).nodes
         world.start()
         self.spend(["strict"], range(USERS), SPENT)

@@ -1,7 +1,6 @@
 """What a crash costs the customers of `reserved` quotas who are not busy: at most 1 %, and nothing once idle.
 
     python3 idle_crash.py BUILD"""
-import os
 import sys
 import tempfile
 import time
@@ -29,7 +28,7 @@ def verify(node, customer, amounts, per_cent):
 def main():
     burst, once = {quota: quota // 2 for quota in QUOTAS}, dict.fromkeys(QUOTAS, 1)
     with tempfile.TemporaryDirectory() as folder:
-        node = Node(sys.argv[1], os.path.join(folder, "data"), LIMITS)
+        node = Node(sys.argv[1], folder, LIMITS)
         try:
             node.start()
             spend(node, "burst", burst)

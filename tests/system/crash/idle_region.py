@@ -42,12 +42,11 @@ class Idle(case.Case):
 
     def test_one_call_of_seven_reads_seven(self):
         world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, LIMITS, ("eu", "us"), 3,
-                                                deadline="5s"))
+                                                deadline=cluster.COUNTING_DEADLINE))
         region = world.regions["eu"]
         everyone = region.nodes + world.regions["us"].nodes
         for node in everyone:
-            with open(node.file, "a", encoding="utf-8") as file:
-                file.write("chaos: true\n")
+            world.write(node, more="chaos: true")
         world.start()
         self.spend(region.nodes[0], ("closed", "closed-loose"))
         for node in everyone:

@@ -9,16 +9,17 @@ spent in its last interval. Then a lease must still be there after either end, a
 and the rest of the quota is spent, so that the sum shows as well that nothing was given twice. The long form is
 --rounds 1000."""
 import argparse
+import contextlib
 import itertools
 import math
-import os
 import random
+import signal
 import sys
 import tempfile
-import threading
 import time
 
 from node import Node
+from background import background
 
 QUOTA = 4_000_000_000  # more than any machine spends in these rounds
 SLOTS = 10
@@ -51,17 +52,16 @@ LIMITS = """limits:
 """
 
 
-class Load(threading.Thread):
+class Load:
     """One connection that keeps some requests under way until the node is gone."""
 
     def __init__(self, node, seed):
-        super().__init__(daemon=True)
         self.client = node.client()
         self.random = random.Random(seed)
         self.under_way = {}  # by msgid: when it was sent, cost
         self.received = []  # (sent, received, cost) of each answer that admitted
         self.refused = 0
-        self.failure = None
+        self.ended_at = None
 
     def run(self):
         try:
@@ -69,10 +69,10 @@ class Load(threading.Thread):
                 while len(self.under_way) < PIPELINE:
                     self.send()
                 self.receive()
+        except TimeoutError as error:
+            raise AssertionError("a connection outlived its node") from error
         except OSError:
-            pass  # it was killed
-        except Exception as failure:  # pylint: disable=broad-exception-caught
-            self.failure = failure
+            self.ended_at = time.monotonic()
         self.client.close()
 
     def send(self):
@@ -103,15 +103,14 @@ class Round:
 
     def __init__(self, node, chance):
         loads = [Load(node, chance.random()) for _ in range(CONNECTIONS)]
-        for load in loads:
-            load.start()
-        time.sleep(chance.choice((0.005, 0.05, 0.2, 0.4, 2)) * chance.random() + 0.002)
-        self.killed_at = time.monotonic()
-        node.kill()
-        for load in loads:
-            load.join(20)
-            assert not load.is_alive(), "a connection outlived its node"
-            assert load.failure is None, repr(load.failure)
+        with contextlib.ExitStack() as running:
+            for load in loads:
+                running.enter_context(background(load.run))
+            time.sleep(chance.choice((0.005, 0.05, 0.2, 0.4, 2)) * chance.random() + 0.002)
+            self.killed_at = time.monotonic()
+            status = node.end(signal.SIGKILL)
+        assert status == -signal.SIGKILL, f"the node had ended with status {status}"
+        assert all(load.ended_at >= self.killed_at for load in loads), "a load ended before the kill"
         answers = [answer for load in loads for answer in load.received]
         unanswered = [(at, math.inf, cost) for load in loads for at, cost in load.under_way.values()]
         times = [at for _, at, _ in answers]
@@ -206,7 +205,7 @@ def check_the_rest(client, counted, durability):
 
 def run(arguments, folder):
     chance = random.Random(arguments.seed)
-    node = Node(arguments.build, os.path.join(folder, "data"),
+    node = Node(arguments.build, folder,
                 LIMITS.format(quota=QUOTA, durability=arguments.durability, slots=SLOTS), arguments.workers)
     counted = Counted()
     try:
@@ -221,6 +220,7 @@ def run(arguments, folder):
             except AssertionError as failure:
                 raise AssertionError(f"round {number}: {failure}") from failure
             before = after
+        assert counted.received > 0, "no round had an admission"
         for end in (node.stop, node.kill):
             check_lease(node, end)
         counted.received += check_clean_stop(node)

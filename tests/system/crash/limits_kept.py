@@ -4,7 +4,6 @@
 
 What was put comes back in the order of the puts. What was deleted stays hidden while the limits file has it, and no
 longer: when it has gone from the file over a start, and then comes back, it is a new limit."""
-import os
 import sys
 import tempfile
 
@@ -47,7 +46,7 @@ def check(node):
 
 def main():
     with tempfile.TemporaryDirectory() as folder:
-        node = Node(sys.argv[1], os.path.join(folder, "data"), FILE)
+        node = Node(sys.argv[1], folder, FILE)
         try:
             node.start()
             check(node)

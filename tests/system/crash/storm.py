@@ -5,18 +5,14 @@ spent of one limit that is there throughout, which is `reserved`, must never com
 
     python3 storm.py BUILD [--seed N] [--seconds N]"""
 import argparse
-import os
 import random
 import signal
-import socket
 import sys
 import tempfile
 import time
 
 import node
-
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib", "py"))
-import rpc  # noqa: E402  its folder is known only now
+import rpc
 
 ALGORITHMS = ["token_bucket", "gcra", "leaky_bucket", "fixed_window", "sliding_window", "sliding_log"]
 RATES = ["1 per 1ms", "2/s", "10 per 7ms", "100/m", "50000/h", "1000 per 366d"]
@@ -26,7 +22,6 @@ VALUES = ["x1", "x2", "10.1.2.3", "", "y"]
 COSTS = [0, 1, 1, 1, 2, 3, 10, 100, 2**53 - 1]
 NAMES = [f"l{i}" for i in range(10)]
 WHOLE = 10**9  # of the limit that is there throughout
-ANSWER_S_MAX = 20
 
 
 class Storm:
@@ -134,7 +129,7 @@ class Storm:
         data = bytearray(sound * self.random.randint(1, 3))
         for _ in range(self.random.randint(1, 4)):
             data[self.random.randrange(len(data))] = self.random.randrange(256)
-        with socket.create_connection(("127.0.0.1", self.node.port), ANSWER_S_MAX) as one:
+        with self.node.client().socket as one:
             one.sendall(data[:self.random.randint(1, len(data))])
 
     def freeze(self):
@@ -153,22 +148,26 @@ class Storm:
     def start(self):
         self.node.set_limits(self.limits_text())
         self.node.start()
-        self.client = rpc.Client(self.node.port, ANSWER_S_MAX)
+        self.client = self.node.client()
         self.starts += 1
 
     # --- the whole ---
 
     def run(self, build, folder, seconds):
-        self.node = node.Node(build, os.path.join(folder, "data"), "", workers=self.random.choice([1, 1, 2]))
+        self.node = node.Node(build, folder, "", workers=self.random.choice([1, 1, 2]))
         self.start()
         shares = [(self.check, 500), (self.spend, 100), (self.check_many, 60), (self.give_back, 100), (self.look, 30),
                   (self.throttle, 30), (self.change_limits, 20), (self.reload, 15), (self.send_nonsense, 30),
                   (self.freeze, 2), (self.restart, 2)]
         acts, weights = zip(*shares)
         end = time.monotonic() + seconds
-        while time.monotonic() < end:
-            self.random.choices(acts, weights)[0]()
+        missing = set(acts)
+        while time.monotonic() < end or missing:
+            [act] = self.random.choices(acts, weights)
+            act()
+            missing.discard(act)
             assert self.node.process.poll() is None, f"the node ended with status {self.node.process.returncode}"
+        assert self.spent > 0, "nothing was admitted"
         self.settle()
 
     def settle(self):

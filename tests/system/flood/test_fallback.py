@@ -34,7 +34,7 @@ def left(node, users):
 class Fallback(case.Case):
     def start(self, limit):
         """A single owner whose pool is 80 % full. User 0 has spent its limit. Returns the owner, standby and voter."""
-        self.cluster = self.region(case.limits_file(f"name: user, key: [user], {limit}"), deadline="1s", counters=ROOM)
+        self.cluster = self.region(case.limits_file(f"name: user, key: [user], {limit}"), counters=ROOM)
         for node in self.cluster.nodes:
             node.write(layout="single-owner")
         self.cluster.start()
@@ -50,8 +50,8 @@ class Fallback(case.Case):
         owner, standby, voter = self.start(limit)
         voter.pause()  # so that the failover waits until all customers have come
         owner.pause()
-        # The first check still goes to the owner. Its charge would be held back until the journal is full.
-        cluster.until("the standby gives up on the owner", lambda: "degraded" in ask_all(standby, [1], peek=True)[0])
+        # Until then checks still go to the owner. Their charges would be held back until the journal is full.
+        cluster.until("the standby gives up on the owner", lambda: self.cluster.states(standby)[owner.name] == "dead")
         self.assertTrue(ask_all(standby, [1], cost=ALLOWANCE)[0]["allowed"])
         answers = ask_all(standby, range(2, CUSTOMERS))
         self.assertEqual({(answer["allowed"], answer["degraded"]) for answer in answers}, {(True, True)})

@@ -2,13 +2,16 @@
 import contextlib
 import pathlib
 import sys
+import tempfile
 import time
-import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "region"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "crash"))
 import case
 import cluster
+import scrape
 from cluster import rpc
+from node import Node
 
 LIMITS = case.limits_file(
     "name: ip, key: [ip], algorithm: token_bucket, rate: 10/d",
@@ -55,21 +58,10 @@ def resident_kib(node):
     return int(pathlib.Path(f"/proc/{node.process.pid}/status").read_text().split("RssAnon:")[1].split()[0])
 
 
-def metrics_of(node):
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with direct.open(f"http://{node.host}:{node.http_port}/metrics") as page:
-        return page.read().decode().splitlines()
-
-
 class Flood(case.Case):
     def lone(self, memory="", workers=1):
-        region = self.region(LIMITS, size=1)
-        node = region.nodes[0]
-        pathlib.Path(node.file).write_text(
-            f"node: {{name: n1, region: eu, data: {node.data}, workers: {workers}}}\n"
-            f'listen: {{rpc: "{node.host}:{node.rpc_port}", http: "{node.host}:{node.http_port}"}}\n'
-            f"limits: {region.limits_file}\nmemory: {{{memory}}}\n"
-        )
+        node = Node(case.OPTIONS.build, tempfile.mkdtemp(dir=self.folder), LIMITS, workers, memory)
+        self.addCleanup(node.kill)
         return node.start()
 
     def spend(self, node, count):
@@ -103,7 +95,7 @@ class Keys(Flood):
                 self.assertEqual(by_limit(node)["ip"]["evicted"], 25000)
                 self.assertEqual(node.ask("status")["memory"]["warning"], "counters 100% full: raise memory.counters")
                 self.assert_logged(node, "limit_overflow limit=ip pool=counters")
-                metrics = metrics_of(node)
+                metrics = scrape.text(node).splitlines()
                 self.assertIn('headroom_evictions_total{limit="ip"} 25000', metrics)
                 self.assertIn('headroom_pool_used_ratio{pool="counters"} 1.00', metrics)
                 node.stop()
@@ -135,7 +127,7 @@ class Keys(Flood):
             self.assert_logged(node, f"memory_high pool={pool} ")
 
     def test_full_standbys_keep_quotas_and_heavy_users(self):
-        region = self.region(LIMITS, deadline="2s", workers=2).start()
+        region = self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE, workers=2).start()
         node = region.nodes[0]
         self.assertEqual(flood(node, 40000, keys("ip")), (40000, 0))
         self.spend(node, 500)
@@ -158,7 +150,7 @@ class Ids(Flood):
         node = self.lone("replies: 2000")
         short = {**keys("wide"), "id": NUMBER, "id_ttl_ms": 1}
         self.assertEqual(flood(node, 5000, short, per_second=5000), (5000, 0))
-        self.assertIn("headroom_replies_evicted_total 0", metrics_of(node))
+        self.assertIn("headroom_replies_evicted_total 0", scrape.text(node).splitlines())
 
         def left(request_id):
             return node.ask("check", attributes={"user": "u"}, id=request_id)["limits"][0]["remaining"]
@@ -166,7 +158,7 @@ class Ids(Flood):
         self.assertEqual(left("oldest"), 9)
         self.assertEqual(flood(node, 3000, {**keys("wide"), "id": "long" + NUMBER}), (3000, 0))
         self.assertEqual([left(request_id) for request_id in ("newest", "newest", "oldest")], [8, 8, 7])
-        self.assertIn("headroom_replies_evicted_total 1003", metrics_of(node))
+        self.assertIn("headroom_replies_evicted_total 1003", scrape.text(node).splitlines())
 
     def test_the_ttl_holds_over_several_workers(self):
         node = self.lone(workers=3)

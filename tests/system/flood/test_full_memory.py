@@ -72,7 +72,8 @@ class Full(case.Case):
         self.assertEqual({outcome: len(keys) for outcome, keys in outcomes.items() if keys}, counts)
 
     def small_region(self, *limits, size=3, workers=1):
-        return self.region(case.limits_file(*limits), size, deadline="5s", workers=workers, counters=ROOM)
+        return self.region(case.limits_file(*limits), size, deadline=cluster.COUNTING_DEADLINE, workers=workers,
+                           counters=ROOM)
 
     def crash(self, region, node):
         time.sleep(FLUSHED_S)
@@ -87,8 +88,7 @@ class ReturningKeys(Full):
     def fill(self, region, customers, cost):
         """Returns the made-up keys that were admitted."""
         for node in region.nodes:
-            with open(node.file, "a", encoding="utf-8") as file:
-                file.write("chaos: true\n")
+            node.write(more="chaos: true")
         node = region.start().nodes[0]
         self.expect(ask(node, "api_key", customers, cost), allowed=len(customers))
         junk = ask(node, "api_key", named("junk", region.counters * len(region.nodes)))

@@ -1,6 +1,5 @@
 """What an overloaded node answers and reports. Run as region/case.py describes."""
 import contextlib
-import http.client
 import json
 import pathlib
 import sys
@@ -13,6 +12,7 @@ import envoy_nodes
 import grpc_wire
 import redis_node
 import rpc
+import scrape
 
 QUOTA, CONNECTIONS, EACH = 100_000, 5, 800
 WINDOW_MAX = 512
@@ -20,19 +20,12 @@ LIMITS = case.limits_file(f"name: monthly, key: [api_key], quota: {QUOTA}/month"
                           "name: jobs, key: [job], algorithm: concurrency, slots: 1, ttl: 1h")
 
 
-def metric(node, name):
-    with contextlib.closing(http.client.HTTPConnection(node.host, node.http_port)) as page:
-        page.request("GET", "/metrics")
-        lines = page.getresponse().read().decode().splitlines()
-    return next(int(line.split()[-1]) for line in lines if line.startswith(name + " "))
-
-
 def problems(node):
     return [problem["kind"] for problem in node.ask("status")["problems"]]
 
 
 def refusals(node):
-    return metric(node, "headroom_overload_refusals_total")
+    return scrape.Samples([node]).sum("overload_refusals_total")
 
 
 def remote_keys(node, owner, count, peek=None):
@@ -69,31 +62,25 @@ def checks(key, count):
 
 
 class Overload(case.Case):
-    def start_with_door(self, door, more=""):
-        """Two nodes of a started region, and the port of the first one's door."""
+    def start(self, *doors, more=""):
+        """Two nodes of a started region. The first also has these doors."""
+        # A paused owner stands for a slow one. At the default deadline the fallback would empty the queue.
         region = self.region(LIMITS, deadline="10s", workers=1)
-        node = region.nodes[0]
-        node.write(http=True)
-        port, file = node.rpc_port + 2000, pathlib.Path(node.file)
-        file.write_text(file.read_text().replace("listen: {", f'listen: {{{door}: "{node.host}:{port}", ') + more)
-        region.start()
-        return node, region.nodes[1], port
+        region.nodes[0].write(doors=(*cluster.SHIPPED_DOORS, *doors), more=more)
+        return region.start().nodes[:2]
 
     def test_a_flood_of_one_key_is_refused_by_name_and_others_are_served(self):
-        node, owner, api_port = self.start_with_door("api")
+        node, owner = self.start()
         flooder, honest = remote_keys(node, owner, 2)
         *floods, customer = [self.enterContext(contextlib.closing(node.client())) for _ in range(CONNECTIONS + 1)]
-        gateway = self.enterContext(contextlib.closing(http.client.HTTPConnection(node.host, api_port)))
-        gateway.request("GET", "/v1/auth/", headers={"X-Api-Key": honest})
-        self.assertEqual(gateway.getresponse().read(), b"")
+        self.assertEqual(node.fetch("/v1/auth/", headers={"X-Api-Key": honest}, door="api").text, "")
         for client in *floods, customer:
             client.ask("status")
         self.assertNotIn("overloaded", problems(node))
 
         with overloaded(node, owner, floods, checks(flooder, EACH), 1000):
             customer.socket.sendall(checks(honest, 20))
-            gateway.request("GET", "/v1/auth/", headers={"X-Api-Key": flooder})
-            denial = gateway.getresponse()
+            denial = node.fetch("/v1/auth/", headers={"X-Api-Key": flooder}, door="api")
 
         answers = [client.next() for client in floods for _ in range(EACH)]
         errors = [error for _, error, _ in answers if error is not None]
@@ -102,18 +89,18 @@ class Overload(case.Case):
         for error in set(errors):
             self.assertRegex(error, r"^RESOURCE_EXHAUSTED: the node is overloaded.* \[OVERLOADED\]$")
         self.assertEqual(case.admitted([customer.next()[2] for _ in range(20)]), 20)
-        body = json.load(denial)
+        body = json.loads(denial.text)
         self.assertEqual((denial.status, denial.headers["Retry-After"], body["reason"], body["detail"]),
                          (429, "1", "overloaded", "the rate limiter is overloaded"))
         self.assertIn("overloaded", problems(node))
-        self.assertEqual(metric(node, 'headroom_problems{kind="overloaded"}'), 1)
+        self.assertEqual(scrape.Samples([node]).sum("problems", kind="overloaded"), 1)
         self.assertEqual(refusals(node), len(errors) + 1)
         cluster.until("refusals spend nothing",
                       lambda: case.remaining(node, {"api_key": flooder}) == QUOTA - admitted)
         cluster.until("the problem ends", lambda: "overloaded" not in problems(node))
 
     def test_charges_refunds_and_releases_overtake_the_queued_checks(self):
-        node, owner, _ = self.start_with_door("api")
+        node, owner = self.start()
         flooder, = remote_keys(node, owner, 1)
         job, = remote_keys(node, owner, 1, lambda key: node.ask("check", attributes={"job": key}, peek=True))
         lease = node.ask("check", attributes={"job": job})["limits"][0]["lease"]
@@ -136,10 +123,10 @@ class Overload(case.Case):
         self.assertLessEqual(case.admitted(decisions), WINDOW_MAX)  # those that had left before the charge
 
     def test_envoy_does_not_repeat_a_refused_check_without_its_id(self):
-        node, owner, port = self.start_with_door("grpc", "envoy: {native_domains: [edge]}\n")
+        node, owner = self.start("grpc", more="envoy: {native_domains: [edge]}\n")
         flooder, = remote_keys(node, owner, 1)
         floods = [self.enterContext(contextlib.closing(node.client())) for _ in range(CONNECTIONS)]
-        envoy = self.enterContext(grpc_wire.Connection(node.host, port))
+        envoy = self.enterContext(envoy_nodes.connect(node))
         request = envoy_nodes.request("edge", f"api_key={flooder}")
         self.assertEqual(envoy.should_rate_limit(request)["overallCode"], "OK")
         for client in floods:
@@ -154,7 +141,7 @@ class Overload(case.Case):
         self.assertEqual(refusals(node), refused + 1)
 
     def test_the_redis_port_denies_instead_of_failing(self):
-        node, owner, node.redis_port = self.start_with_door("redis")
+        node, owner = self.start("redis")
         clients = [self.enterContext(contextlib.closing(redis_node.Client(node))) for _ in range(64)]
         bucket = (QUOTA - 1, 1, 86400)
         throttled, = remote_keys(node, owner, 1, lambda key: clients[0].ask("CL.THROTTLE", key, *bucket, 0))

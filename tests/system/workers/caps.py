@@ -5,17 +5,17 @@ the others stand still; built with the thread sanitizer, this finds what does no
 
 Exit status: 0 the quota held, and every node ended as one that has nothing to report."""
 import argparse
-import concurrent.futures
 import os
 import sys
 import tempfile
 import time
-import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
 import cluster  # noqa: E402  its folder is known only now
 import regions  # noqa: E402
 import rpc  # noqa: E402
+import scrape  # noqa: E402
+from background import background  # noqa: E402
 
 KEYS = 40
 QUOTA = 200  # of each key, in all regions
@@ -43,12 +43,11 @@ def spend(world, seconds):
     return admitted
 
 
-def scrape(nodes, seconds):
+def read_metrics(nodes, seconds):
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         for node in nodes:
-            with urllib.request.urlopen(f"http://{node.host}:{node.http_port}/metrics", timeout=20) as answer:
-                assert b"headroom_" in answer.read()
+            assert "headroom_" in scrape.text(node)
         time.sleep(0.2)
 
 
@@ -58,15 +57,11 @@ def main():
     parser.add_argument("--seconds", type=int, default=10)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
-        with regions.World(options.build, folder, LIMITS, names=("eu", "us"), workers=2, deadline="5s") as world:
+        with regions.World(options.build, folder, LIMITS, names=("eu", "us"), workers=2) as world:
             nodes = [node for region in world.regions.values() for node in region.nodes]
-            for node in nodes:
-                world.write(node, http=True)
             world.start()
-            with concurrent.futures.ThreadPoolExecutor() as threads:
-                scraper = threads.submit(scrape, nodes, options.seconds)
+            with background(read_metrics, nodes, options.seconds):
                 admitted = spend(world, options.seconds)
-                scraper.result()
             for node in nodes:
                 node.stop()
     print(f"of each key {min(admitted)} to {max(admitted)} units were admitted, of {QUOTA}")

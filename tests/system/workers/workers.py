@@ -7,16 +7,20 @@ at all; an id is charged once, a lease is released, a cost is given back through
 and a file that is read again, hold for all at once; status and metrics are sums; a drain under load answers what it
 took, and nothing is lost by it, nor by a start with another number of workers."""
 import argparse
+import contextlib
 import os
 import random
 import signal
+import subprocess
 import sys
 import tempfile
 import threading
-import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "crash"))
-from node import Node, until  # noqa: E402  its folder is known only now
+from node import Node  # noqa: E402  its folder is known only now
+import cluster  # noqa: E402
+import scrape  # noqa: E402
+from background import background  # noqa: E402
 
 CONNECTIONS = 12
 LIMIT = """  - name: {name}
@@ -42,24 +46,10 @@ LIMITS = ("limits:\n" + LIMIT.format(name="user", key="user", quota=USER_QUOTA, 
 
 def together(node, work, count=CONNECTIONS):
     """Runs work(client, number) on so many connections at a time; the sum of what they return."""
-    results, failures = [], []
-
-    def one(number):
-        client = node.client()
-        try:
-            results.append(work(client, number))
-        except Exception as failure:  # pylint: disable=broad-exception-caught
-            failures.append(failure)
-        client.close()
-
-    threads = [threading.Thread(target=one, args=(number,)) for number in range(count)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join(120)
-        assert not thread.is_alive(), "a connection has no answer"
-    assert not failures, repr(failures[0])
-    return sum(results)
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(contextlib.closing(node.client())) for _ in range(count)]
+        futures = [stack.enter_context(background(work, client, number)) for number, client in enumerate(clients)]
+    return sum(future.result() for future in futures)
 
 
 def peek(client, **attributes):
@@ -151,8 +141,8 @@ def check_limits_hold_at_once(node):
             assert row["limit"] == number + 1, row
     node.set_limits(LIMITS + LIMIT.format(name="late", key="late", quota=3, durability="memory"))
     node.process.send_signal(signal.SIGHUP)
-    until("the file is read again", 20, lambda: any(limit["name"] == "late"
-                                                    for limit in clients[0].ask("limits.list")))
+    cluster.until("the file is read again",
+                  lambda: any(limit["name"] == "late" for limit in clients[0].ask("limits.list")), 20)
     assert sum(allows(client, late="x") for client in clients) == 3
     for client in clients:
         client.close()
@@ -187,12 +177,11 @@ def check_sums(node, workers):
     many = [row for row in after["by_limit"] if row["name"] == "many"]
     assert many[0]["admitted"] >= each * CONNECTIONS, many
     others = [node.client() for _ in range(5)]
-    assert [other.ask("members")["members"][0]["name"] for other in others] == ["dev"] * 5
+    assert [other.ask("members")["members"][0]["name"] for other in others] == [node.name] * 5
     assert client.ask("status")["connections"] == 6
     keys = client.ask("hot_keys")["keys"]
     assert len(keys) > 3 and [key["count"] for key in keys] == sorted((key["count"] for key in keys), reverse=True)
-    with urllib.request.urlopen(f"http://{node.http}/metrics", timeout=20) as answer:
-        page = answer.read().decode()
+    page = scrape.text(node)
     assert f'method="check"}} {count_checks(page)}' in page and count_checks(page) > 1000, page
 
 
@@ -217,14 +206,13 @@ def check_drain(node, workers):
                 if counted[number] > 200:
                     stopping.set()
         except OSError:
+            assert stopping.is_set(), "a connection ended before the stop"
             return 0
 
-    load = threading.Thread(target=together, args=(node, work))
-    load.start()
-    assert stopping.wait(60)
-    node.stop()
-    load.join(60)
-    assert not load.is_alive()
+    with background(together, node, work):
+        is_loaded = stopping.wait(60)
+        node.stop()
+    assert is_loaded
     for count in (workers, 1, workers + 1, workers):
         node.workers = count
         node.start()
@@ -256,20 +244,17 @@ def check_killed(node):
 
 def check_alone_on_its_port(node):
     """A second node cannot take a part of what is meant for the first."""
-    other = Node(os.path.dirname(node.program), node.data + "-other", LIMITS, node.workers)
-    other.port_wanted = node.port
-    try:
-        other.start()
-    except AssertionError as failure:
-        assert "cannot listen" in str(failure), failure
-        return
-    other.kill()
-    raise AssertionError("two nodes listen on one port")
+    other = Node(os.path.dirname(node.cluster.program), tempfile.mkdtemp(dir=node.cluster.folder), LIMITS, node.workers)
+    other.host, other.cluster.doors = node.host, ["rpc"]
+    other.write()
+    done = subprocess.run([other.cluster.program, "--config", other.file], capture_output=True, text=True, check=False,
+                          timeout=cluster.START_S_MAX)
+    assert done.returncode != 0 and "cannot listen" in done.stderr, done.stderr
 
 
 def run(arguments, folder):
     chance = random.Random(arguments.seed)
-    node = Node(arguments.build, os.path.join(folder, "data"), LIMITS, arguments.workers)
+    node = Node(arguments.build, folder, LIMITS, arguments.workers)
     try:
         node.start()
         check_alone_on_its_port(node)
