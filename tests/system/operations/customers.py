@@ -9,6 +9,7 @@ import time
 import deployment  # noqa: F401  it puts the other modules on the path
 import cluster
 import rpc
+from background import background
 
 QUOTA = 1000
 KINDS = ("regional", "loose", "strict")
@@ -28,10 +29,12 @@ class Customers:
 
     def __init__(self, where, count=20, kinds=KINDS):
         self.where = where
+        self.kinds = kinds
         self.counters = [(kind, f"c{i}") for i in range(count) for kind in kinds]
         self.spent = collections.Counter()
         self.closed = set()
         self.denied = []  # under load: (kind, customer, answer)
+        self.admitted_kinds = set()  # under load
         self.turn = itertools.count()
 
     def regions(self):
@@ -75,33 +78,29 @@ class Customers:
     @contextlib.contextmanager
     def load(self):
         """Meanwhile all customers spend single units in all open regions, far below their quotas."""
-        is_over, errors = threading.Event(), []
+        is_over, admitted_kinds = threading.Event(), set()
 
         def run():
-            try:
-                for kind, customer in itertools.cycle(self.counters):
-                    for region in self.regions():
-                        answer = self.charge(region, kind, customer, 1)
-                        if not answer["allowed"]:
-                            self.denied.append((kind, customer, answer))
-                    if is_over.wait(LOAD_PAUSE_S):
-                        return
-            except AssertionError as error:
-                errors.append(error)
+            for kind, customer in itertools.cycle(self.counters):
+                for region in self.regions():
+                    answer = self.charge(region, kind, customer, 1)
+                    if answer["allowed"]:
+                        admitted_kinds.add(kind)
+                    else:
+                        self.denied.append((kind, customer, answer))
+                if is_over.wait(LOAD_PAUSE_S) and kind == self.kinds[-1]:
+                    return
 
-        thread = threading.Thread(target=run, daemon=True)
-        thread.start()
-        try:
+        with background(run, stop=is_over):
             yield
-        finally:
-            is_over.set()
-            thread.join()
-        assert not errors, errors
+        assert admitted_kinds, "the load had no admission"
+        self.admitted_kinds |= admitted_kinds
 
     def assert_none_denied(self):
         """Leaves out strict quotas whose owner was silent: they must deny, as a busy machine can make them."""
         denied = [one for one in self.denied if one[0] != "strict" or "degraded" not in one[2]]
         assert not denied, f"{len(denied)} honest requests were denied, such as {denied[:3]}"
+        assert self.admitted_kinds == set(self.kinds), f"the load had admissions only of {self.admitted_kinds}"
 
     def count(self, lost=0):
         """Requires that every customer has exactly the rest of each quota, less at most `lost` units. This uses the
@@ -137,5 +136,6 @@ class Customers:
                 rows = self.ask(region, "strict", customer, peek=True)["limits"]
                 self.charge(region, "strict", customer, max(1, rows[0].get("region_remaining", rows[0]["remaining"])))
             if self.spent["strict", customer, None] < QUOTA - lost:
-                short.append(f"{customer} got {self.spent['strict', customer, None]}")
+                degraded = sum(one[:2] == ("strict", customer) and "degraded" in one[2] for one in self.denied)
+                short.append(f"{customer} got {self.spent['strict', customer, None]}, and {degraded} degraded denials")
         return short

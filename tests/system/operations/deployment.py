@@ -1,4 +1,4 @@
-"""Regions of real nodes on loopback, laid out as the Debian package does, with default settings.
+"""Regions of real nodes on loopback, laid out as the Debian package does, with TLS, tokens and default settings.
 
 Each machine has folders of its own for /etc/headroom and /var/lib/headroom. No systemd runs here, so `systemctl` starts
 and signals the process directly, and takes the reload commands from the shipped unit file."""
@@ -16,11 +16,13 @@ import yaml
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "region"))
 import case
 import cluster
+import credentials
 import rpc
 import runbook
 
 UNIT = runbook.SOURCE / "deploy" / "systemd" / "headroomd.service"
 COMMAND_S_MAX = 120
+IDENTITY = {"certificate": "node.pem", "key": "node.key"}
 
 
 class Machine(cluster.Node):
@@ -32,19 +34,25 @@ class Machine(cluster.Node):
         self.etc = pathlib.Path(deployment.folder, name + "-etc")
         self.etc.mkdir()
         self.file = str(self.etc / "node.yaml")
-        self.address = f"{self.host}:{self.rpc_port}"
-        self.environment = {"HEADROOM_NODE": self.address}  # of its commands
+        self.environment = self.variables()  # of its commands
         self.settings = {
             "node": {"name": name, "region": region, "data": self.data, "workers": case.OPTIONS.workers},
-            "listen": {"rpc": self.address, "gossip": self.gossip, "http": f"{self.host}:{self.http_port}"},
-            "cluster": {"name": "prod", "secret_file": "secret"},
+            "listen": {"gossip": self.gossip} | {door: f"{self.host}:{self.port(door)}" for door in deployment.doors},
+            "cluster": {"name": "prod", "secret_file": "secret", "tls": {"ca": "ca.pem", **IDENTITY}},
+            "auth": {"tokens_file": "tokens"},
+            "tls": {door: dict(IDENTITY) for door in deployment.doors},
             "limits": "limits.yaml",
             "memory": {"counters": "20k"},
         }
+        if deployment.deadline:
+            self.settings["cluster"]["call_deadline"] = deployment.deadline
         if case.OPTIONS.single_owner:
             self.settings["cluster"]["layout"] = "single-owner"
         self.put("secret", deployment.secret)
         self.put("limits.yaml", deployment.limits)
+        identity = {IDENTITY[key]: path for key, path in credentials.identity(self.host).items()}
+        for file, path in {"ca.pem": credentials.ca(), "tokens": credentials.TOKENS_FILE, **identity}.items():
+            self.put(file, pathlib.Path(path).read_text(encoding="ascii"))
 
     def put(self, name, text):
         """Writes a file of /etc/headroom."""
@@ -58,13 +66,23 @@ class Machine(cluster.Node):
             if name != "regions" and isinstance(value, dict):
                 value = {key: one for key, one in {**self.settings.get(name, {}), **value}.items() if one is not None}
             self.settings[name] = value
+        self.workers = self.settings["node"]["workers"]
         self.put("node.yaml", yaml.safe_dump({name: one for name, one in self.settings.items() if one is not None}))
 
-    def start(self):
-        """Returns when the node listens, ready or not."""
+    def make_standalone(self):
+        """Removes gossip from the node file. Returns the sections that `write` needs to undo that."""
+        joined = {name: self.settings[name] for name in ("listen", "cluster")}
+        self.write(listen={"gossip": None}, cluster={"join": None, "tls": None})
+        return joined
+
+    def launch(self):
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([self.program, "--config", self.file], stdin=subprocess.DEVNULL,
                                             stdout=subprocess.DEVNULL, stderr=log)
+
+    def start(self):
+        """Returns when the node listens, ready or not."""
+        self.launch()
         cluster.until(f"{self.name} listens", self.listens, cluster.START_S_MAX)
         return self
 
@@ -127,8 +145,8 @@ class Deployment(cluster.Cluster):
     """sizes: the number of nodes of each region, such as {"eu": 3, "us": 3}. They are named eu-1, eu-2 and so on, all
     are seeds, and all regions have weight 1. A context: the nodes are killed at the end."""
 
-    def __init__(self, folder, limits, sizes):
-        super().__init__(case.OPTIONS.build, folder, limits, size=0)
+    def __init__(self, folder, limits, sizes, deadline=None):
+        super().__init__(case.OPTIONS.build, folder, limits, size=0, deadline=deadline)
         self.limits = limits
         self.secret = secrets.token_hex(32)
         for region, size in sizes.items():
@@ -167,8 +185,9 @@ class Deployment(cluster.Cluster):
         return sorted({node.region for node in self.running()})
 
     def start(self):
-        cluster.start_all(self.nodes)
-        self.settle()
+        super().start()
+        if len(self.nodes) > len(self.regions()):
+            self.await_rest()  # a check that meets a move may wait beyond the default deadline
         return self
 
     def settle(self, nodes=None):
@@ -180,9 +199,9 @@ class Deployment(cluster.Cluster):
 
 
 class Case(case.Case):
-    def deploy(self, limits, **sizes):
+    def deploy(self, limits, deadline=None, **sizes):
         """A deployment that has not been started."""
-        return self.enterContext(Deployment(self.folder, limits, sizes))
+        return self.enterContext(Deployment(self.folder, limits, sizes, deadline))
 
 
 main = case.main

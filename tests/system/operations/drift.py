@@ -1,11 +1,13 @@
-"""What the tests of differing files share: nodes with tokens, a list, an API and clocks that can be moved."""
+"""What the tests of differing files share: nodes with a list, an API and clocks that can be moved."""
 import hashlib
+import pathlib
 import time
 
 import deployment
 import cluster
+import credentials
 
-ADMIN, REVOKED = "the-operators-token", "hunter2"
+REVOKED = "hunter2"
 LIMITS = """
 attributes: {ip: {type: ip}}
 lists: {banned: {file: banned.txt}}
@@ -14,28 +16,14 @@ limits: [{name: per-key, key: [api_key], rate: 10/m}]
 """
 BANNED = "192.0.2.1\n2001:db8::/32\n"
 EXCHANGES_S = 2.5  # nodes that differ compare each second
-
-
-def token_line(role, name, token):
-    return f"{role} {name} {hashlib.sha256(token.encode()).hexdigest()}\n"
-
-
-TOKENS = token_line("admin", "operator", ADMIN) + token_line("read", "monitoring", "the-monitors-token")
-OLD_TOKENS = TOKENS + token_line("check", "contractor", REVOKED)
+TOKENS = pathlib.Path(credentials.TOKENS_FILE).read_text(encoding="ascii")
+OLD_TOKENS = TOKENS + f"check contractor {hashlib.sha256(REVOKED.encode()).hexdigest()}\n"
 
 
 def equip(node, api=None):
-    """Before its start. The test's requests then carry the admin's token."""
-    def client():
-        connection = cluster.Client(node.host, node.rpc_port)
-        connection.ask("auth", token=ADMIN)
-        return connection
-
-    node.client = client
-    node.put("tokens", TOKENS)
+    """Before its start."""
     node.put("banned.txt", BANNED)
-    node.write(auth={"tokens_file": "tokens"}, chaos=True, api=api,
-               listen={"api": f"{node.host}:{node.http_port + 1000}"})
+    node.write(chaos=True, api=api)
 
 
 def problems(node, kind):

@@ -12,10 +12,9 @@ import sys
 
 import deployment
 
-sys.path[1:1] = [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ("doors", "upgrade")]
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "upgrade"))
 import case
 import cluster
-import door_clients
 import stores
 
 GOLDEN = pathlib.Path(__file__).resolve().parents[2] / "golden" / "backup" / "version-1.backup"
@@ -58,7 +57,7 @@ SPENDERS = [{name: "a"} for name in (*RULES, "put", "short", "daily")] + [
 
 def headroom(node, *arguments):
     program = os.path.join(case.OPTIONS.build, "headroom")
-    return subprocess.run([program, *map(str, arguments), "--node", f"{node.host}:{node.rpc_port}"],
+    return subprocess.run([program, *map(str, arguments)], env=os.environ | node.environment,
                           capture_output=True, text=True, check=False, timeout=deployment.COMMAND_S_MAX)
 
 
@@ -102,8 +101,8 @@ class Files(deployment.Case):
 
     def lone(self, limits=LIMITS, workers=1):
         [node] = self.deploy(limits, eu=1).nodes
-        node.write(node={"workers": workers}, listen={"gossip": None}, cluster={"join": None}, regions=None,
-                   memory={"counters": "200k"})
+        node.make_standalone()
+        node.write(node={"workers": workers}, regions=None, memory={"counters": "200k"})
         return node
 
     @staticmethod
@@ -131,7 +130,7 @@ class Files(deployment.Case):
         cluster.until("the gauge is set", lambda: not allows(node, batch="1"))
 
     def test_the_golden_file_restores_every_kind_of_state_as_time_has_passed(self):
-        where = self.deploy(LIMITS, eu=2, us=1)
+        where = self.deploy(LIMITS, eu=2, us=1, deadline=cluster.COUNTING_DEADLINE)
         for node, workers in zip(where.nodes, (1, 3, 1)):
             node.put("secret", "0123456789abcdef" * 4)
             node.write(node={"workers": workers})
@@ -245,7 +244,7 @@ class Files(deployment.Case):
         self.run_refused(3, "without progress", where.nodes[0], "backup", self.file, "--timeout", "400ms")
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             command = [os.path.join(case.OPTIONS.build, "headroom"), "backup", self.file]
-            with subprocess.Popen(["env", "--default-signal", *command, "--node", where.nodes[0].address]) as backup:
+            with subprocess.Popen(["env", "--default-signal", *command, *where.nodes[0].options()]) as backup:
                 cluster.until("it writes", lambda: any(
                     path.stat().st_size > 0 for path in self.file.parent.glob("eu.backup.*")))
                 backup.send_signal(number)
@@ -253,17 +252,17 @@ class Files(deployment.Case):
         self.assertEqual([path.read_bytes() for path in self.file.parent.glob("eu.backup*")], [good])
 
 
-class Access(door_clients.Case):
+class Access(deployment.Case):
     def test_one_address_and_an_admin_token_reach_the_whole_region_over_tls(self):
-        nodes = self.nodes(size=2, has_auth=True, tls="", limits=case.limits_file("name: a, key: a, quota: 9/year"))
-        region, file = nodes[0].cluster, pathlib.Path(self.folder, "eu.backup")
-        region.start()
+        limits = case.limits_file("name: a, key: a, quota: 9/year")
+        nodes = self.deploy(limits, eu=2, deadline=cluster.COUNTING_DEADLINE).start().nodes
+        file = pathlib.Path(self.folder, "eu.backup")
         for key in range(50):
             nodes[0].ask("check", attributes={"a": str(key)})
         for command in ("backup", "restore"):
-            arguments = (nodes[1], command, file, "--tls-ca", pathlib.Path(region.folder, "doors-ca.pem"), "--token")
-            self.assertIn("PERMISSION_DENIED", headroom(*arguments, door_clients.TOKENS["read"]).stderr)
-            self.assertIn("50 counters", headroom(*arguments, door_clients.TOKENS["admin"]).stdout)
+            arguments = (nodes[1], command, file, "--token")
+            self.assertIn("PERMISSION_DENIED", headroom(*arguments, nodes[1].token("read")).stderr)
+            self.assertIn("50 counters", headroom(*arguments, nodes[1].token("admin")).stdout)
 
 
 if __name__ == "__main__":

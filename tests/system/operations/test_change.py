@@ -123,7 +123,7 @@ class Cluster(deployment.Case):
         self.assertEqual(first.ask("status")["limits"]["count"], 4 + 3000)
 
     def test_a_node_without_a_copy_takes_no_new_shard_by_from_its_region(self):
-        where = self.deploy(LIMITS, eu=3).start()
+        where = self.deploy(LIMITS, eu=3, deadline=cluster.COUNTING_DEADLINE).start()
         people = customers.Customers(where, count=10)
         people.spend_half()
         first, _, new = where.nodes

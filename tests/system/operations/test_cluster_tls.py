@@ -1,18 +1,14 @@
 """docs/operate/runbook/secrets.md: turning on TLS between nodes."""
-import re
+import contextlib
 import socket
+import ssl
 import struct
-import sys
-import time
-import urllib.request
 
 import customers
 import deployment
 import runbook
+import scrape
 from deployment import cluster, rpc
-
-sys.path.insert(0, str(runbook.SOURCE / "tests" / "system" / "environment"))
-import fixtures
 
 JUNK = bytes(80)
 GREETING = b"\x00SP\x00\x00\x50\x00\x00"
@@ -26,11 +22,12 @@ def takes_cleartext(node):
             is_greeted = gossip.recv(3) == GREETING[:3]
         except ConnectionResetError:
             is_greeted = False
-    client = node.client()
-    client.socket.sendall(b"\x93\x02" + rpc.pack("peer") + b"\x91\x81" + rpc.pack("m") +
-                          struct.pack(">BI", 0xC6, len(JUNK)) + JUNK)
-    client.ask("status")
-    client.close()
+    with socket.create_connection((node.host, node.rpc_port), cluster.ANSWER_S_MAX) as peer:
+        peer.sendall(b"\x93\x02" + rpc.pack("peer") + b"\x91\x81" + rpc.pack("m") +
+                     struct.pack(">BI", 0xC6, len(JUNK)) + JUNK)
+        with contextlib.suppress(ConnectionError):
+            peer.sendall(rpc.pack([0, 1, "status", [{}]]))
+            peer.recv(1)  # an answer or the end: the node has read the packet
     later = node.ask("status")["uptime_ms"] + 500  # the log is written every 100 ms
     cluster.until("it has had time to log", lambda: node.ask("status")["uptime_ms"] > later)
     return is_greeted, "not a Headroom packet" in node.read_log().rpartition("event=ready")[2]
@@ -40,12 +37,10 @@ class ClusterTls(deployment.Case):
     def test_tls_is_turned_on_node_by_node_and_ends_with_cleartext_refused(self):
         accept, prefer, require = runbook.blocks("secrets", "Turn on TLS between nodes")
         [restart] = runbook.blocks("nodes", "Restart the nodes")
-        where = self.deploy(customers.LIMITS, eu=2, us=2).start()
-        first = where.nodes[0]
+        where = self.deploy(customers.LIMITS, eu=2, us=2)
         for node in where.nodes:
-            fixtures.certify(where.folder, node.name)
-            for name in "ca.pem", "node.pem", "node.key":
-                node.put(name, (node.etc.parent / name.replace("node", node.name)).read_text())
+            node.write(cluster={"tls": None})  # the steps turn it on
+        first = where.start().nodes[0]
         people = customers.Customers(where)
         people.spend_half()
         with people.load():
@@ -59,10 +54,9 @@ class ClusterTls(deployment.Case):
         self.assertEqual([node.name for node in where.nodes if "is dead" in node.read_log()], [])
         people.count()
 
-        with urllib.request.urlopen(f"http://{first.host}:{first.http_port}/metrics") as page:
-            expiry = re.search(r'\nheadroom_certificate_expiry_timestamp_seconds{listener="cluster"} (\d+)\n',
-                               page.read().decode())
-        self.assertAlmostEqual(int(expiry[1]), time.time() + 2 * 86400, delta=3600)
+        end = first.shell("openssl x509 -noout -enddate -in node.pem").strip().removeprefix("notAfter=")
+        self.assertEqual(scrape.Samples([first]).sum("certificate_expiry_timestamp_seconds", listener="cluster"),
+                         ssl.cert_time_to_seconds(end))
 
 
 if __name__ == "__main__":

@@ -21,7 +21,6 @@ class Warnings(drift.Case):
     def start(self):
         drift.equip(self.node)
         self.node.put("tokens", drift.OLD_TOKENS)
-        self.node.environment["HEADROOM_TOKEN"] = drift.ADMIN
         self.where.start()
 
     def warning(self, command):

@@ -29,10 +29,7 @@ def has_all_partitions():
 
 class Disasters(deployment.Case):
     def spend(self, **sizes):
-        self.where = self.deploy(customers.LIMITS, **sizes)
-        for node in self.where.nodes:
-            node.write(cluster={"call_deadline": "1s"})  # on a busy machine, a slow owner must not count as absent
-        self.where.start()
+        self.where = self.deploy(customers.LIMITS, deadline=cluster.COUNTING_DEADLINE, **sizes).start()
         cluster.until("the standbys are in place", self.is_map_stable)
         self.people = customers.Customers(self.where, COUNT)
         self.people.spend_half()

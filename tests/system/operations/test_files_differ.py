@@ -64,6 +64,7 @@ class FilesDiffer(drift.Case):
                 self.assertNotIn(secret, shown)
 
         odd.ask("auth", token=drift.REVOKED)  # the problem only reports
+        odd.disconnect()
         odd.put("tokens", drift.TOKENS)
         odd.put("banned.txt", drift.BANNED)
         odd.ask("reload")
@@ -82,7 +83,7 @@ class FilesDiffer(drift.Case):
             drift.equip(node, API)
         for node, change in zip(others, OTHER_APIS, strict=True):
             node.write(api=change)
-        rpc_only.write(api=None, auth=None, listen={"api": None})
+        rpc_only.write(api=None, auth=None, listen={"api": None}, tls={"api": None})
         where.start()
         move_clocks([first], 121)
         until_told(first, "files_differ", "1 node has another token file than most nodes: eu-2.",

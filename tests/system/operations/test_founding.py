@@ -2,18 +2,17 @@
 import contextlib
 import itertools
 import shutil
-import urllib.request
 
 import customers
 import deployment
 import relay
 import runbook
+import scrape
 from deployment import cluster, rpc
 
 
 def metric(node, name):
-    with urllib.request.urlopen(f"http://{node.host}:{node.http_port}/metrics", timeout=cluster.ANSWER_S_MAX) as page:
-        return next(float(line.split()[1]) for line in page.read().decode().splitlines() if line.startswith(name + " "))
+    return scrape.Samples([node]).sum(name)
 
 
 class Founding(deployment.Case):
@@ -22,7 +21,7 @@ class Founding(deployment.Case):
         cluster.until("it logs that it waits", lambda: "event=waiting why=" in node.read_log())
         self.assertIn(why, node.follow(ask))
         self.assertFalse(node.is_ready())
-        self.assertEqual(metric(node, "headroom_has_majority"), 0)
+        self.assertEqual(metric(node, "has_majority"), 0)
         self.assertEqual(node.ask("status")["cluster"]["partitions_held"], 0)
         for kind in customers.KINDS:
             with self.assertRaisesRegex(rpc.Refused, "UNAVAILABLE: this node is not ready"):
@@ -57,7 +56,7 @@ class Founding(deployment.Case):
 
     def test_a_node_waits_for_late_seeds_and_others_follow_one_at_a_time(self):
         _, start = runbook.blocks("nodes", "Start a cluster")
-        where = self.deploy(customers.LIMITS, eu=3, us=1)
+        where = self.deploy(customers.LIMITS, eu=3, us=1, deadline=cluster.COUNTING_DEADLINE)
         first, second, third, far = where.nodes
         for node in where.nodes:
             node.write(cluster={"join": [first.gossip]})
@@ -75,7 +74,7 @@ class Founding(deployment.Case):
 
     def test_two_groups_in_a_region_merge_their_regional_and_loose_counters(self):
         [restart] = runbook.blocks("nodes", "Restart the nodes")
-        where = self.deploy(customers.LIMITS, eu=3, us=1)
+        where = self.deploy(customers.LIMITS, eu=3, us=1, deadline=cluster.COUNTING_DEADLINE)
         first, second, stray, far = where.nodes
         for node in first, second, far:
             node.write(cluster={"join": [first.gossip]})
@@ -105,14 +104,14 @@ class Founding(deployment.Case):
             node.write(cluster={"join": [f"tcp://{where.host}:{alias.port}", second.gossip, third.gossip]})
             node.follow(start)
         where.settle()
-        self.assertEqual(metric(first, "headroom_has_majority"), 1)
+        self.assertEqual(metric(first, "has_majority"), 1)
         second.kill()
         third.kill()
-        cluster.until("it has no majority", lambda: metric(first, "headroom_has_majority") == 0)
+        cluster.until("it has no majority", lambda: metric(first, "has_majority") == 0)
         self.assertTrue(first.is_ready())
-        before = metric(first, "headroom_degraded_decisions_total")
+        before = metric(first, "degraded_decisions_total")
         self.assertTrue(first.ask("check", attributes={"regional": "new"})["degraded"])
-        self.assertEqual(metric(first, "headroom_degraded_decisions_total"), before + 1)
+        self.assertEqual(metric(first, "degraded_decisions_total"), before + 1)
 
 
 if __name__ == "__main__":

@@ -193,10 +193,8 @@ class Return(deployment.Case):
         await_rows(where.nodes, "ann", 500, shared)
         us.stop()
         time.sleep(4)  # a region that was first heard in the last seconds is taken for a new one
-        joined = {name: eu.settings[name] for name in ("listen", "cluster")}
+        joined = eu.make_standalone() if is_standalone else {}
         eu.write(regions={"eu": {"weight": 1}})
-        if is_standalone:
-            eu.write(listen={"gossip": None}, cluster={"join": None})
         eu.systemctl("restart")
 
         self.reload(eu, strict={"scope": "global"}, regional={}, cleared={})
@@ -213,7 +211,7 @@ class Return(deployment.Case):
                          cleared=(400, LOSS))
 
     def test_a_new_region_is_not_taken_for_one_that_returns(self):
-        where = self.deploy(self.limits(regional={}), eu=3, us=1)
+        where = self.deploy(self.limits(regional={}), eu=3, us=1, deadline=cluster.COUNTING_DEADLINE)
         *eu, us = where.nodes
         both = {"eu": {"weight": 1}, "us": {"weight": 0}}
         users = [f"user-{number}" for number in range(30)]

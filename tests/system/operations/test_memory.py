@@ -1,12 +1,12 @@
 """docs/operate/runbook/memory.md: standby copies give way to customers, and come back."""
 import contextlib
 import re
-import urllib.request
 
 import customers
 import deployment
 import cluster
 import runbook
+import scrape
 
 LOOK, START, RAISE = runbook.blocks("memory", "Get missing copies back")
 [RESTART] = runbook.blocks("nodes", "Restart the nodes")
@@ -17,11 +17,6 @@ NEW = 200
 
 def missing(node):
     return int(re.search(r"copies_missing\W+(\d+)", node.follow(LOOK))[1])
-
-
-def metric(node, name):
-    with urllib.request.urlopen(f"http://{node.host}:{node.http_port}/metrics", timeout=10) as page:
-        return int(re.search(rf"^{name} (\d+)$", page.read().decode(), re.MULTILINE)[1])
 
 
 def pool(node, name):
@@ -67,7 +62,7 @@ class Memory(deployment.Case):
             for node in (first, second):
                 cluster.until(f"{node.name} warns", lambda node=node: "copies_missing" in node.read_log())
                 cluster.until("strict copies arrive", lambda node=node: pool(node, "strict_counters")["used"] >= OLD)
-                self.assertGreater(metric(node, "headroom_copies_missing"), 0)
+                self.assertGreater(scrape.Samples([node]).sum("copies_missing"), 0)
                 self.assertIn("Start any node that is down", problems(node)["copies_missing"])
             self.spend(first, range(OLD, OLD + NEW), customers.QUOTA - 1)
         people.assert_none_denied()

@@ -47,7 +47,7 @@ def reload(node, limits):
 
 class Named(drift.Case):
     def test_each_global_limit_that_differs_is_named(self):
-        where = self.deploy(LIMITS, eu=2, us=1).start()
+        where = self.deploy(LIMITS, eu=2, us=1, deadline=cluster.COUNTING_DEADLINE).start()
         eu, _, us = where.nodes
         reload(us, OTHER_LIMITS)
         until_told(eu, "nodes_disagree", f"It differs from us-1 in the global limits {NAMES}.")

@@ -15,7 +15,7 @@ def problems(node):
 
 class OldFile(deployment.Case):
     def test_a_new_node_with_other_quotas_takes_no_partitions_until_it_has_the_right_file(self):
-        where = self.deploy(customers.LIMITS, eu=4)
+        where = self.deploy(customers.LIMITS, eu=4, deadline=cluster.COUNTING_DEADLINE)
         *old, new = where.nodes
         cluster.start_all(old)
         where.settle()

@@ -21,7 +21,7 @@ def is_logged(event, nodes):
 
 class Reboot(deployment.Case):
     def test_the_share_of_a_strict_cap_returns_with_the_last_store(self):
-        where = self.deploy(LIMITS, eu=3, us=1).start()
+        where = self.deploy(LIMITS, eu=3, us=1, deadline=cluster.COUNTING_DEADLINE).start()
         last, *first = nodes = where.lined_up("eu")
         people = customers.Customers(where, count=40, kinds=("strict",))
         people.spend_half()
@@ -52,7 +52,7 @@ class Reboot(deployment.Case):
         people.count(lost=customers.QUOTA // 25 + customers.QUOTA // 500)  # a crash costs what was preallocated
 
     def test_clean_stops_cost_nothing(self):
-        where = self.deploy(LIMITS, eu=3, us=1).start()
+        where = self.deploy(LIMITS, eu=3, us=1, deadline=cluster.COUNTING_DEADLINE).start()
         nodes = where.lined_up("eu")[::-1]
         people = customers.Customers(where, count=40, kinds=("strict",))
         people.spend_half()

@@ -6,6 +6,7 @@ import customers
 import deployment
 import region_steps
 import runbook
+from deployment import cluster
 
 
 class Regions(deployment.Case):
@@ -52,16 +53,16 @@ class Regions(deployment.Case):
         name, _ = runbook.blocks("regions", "Add a region")
         where = self.deploy(customers.LIMITS, eu=1)
         [node] = where.nodes
-        joined, alone = {"gossip": node.gossip}, {"gossip": None}
-        node.write(listen=alone, cluster={"join": None})
+        joined = node.make_standalone()
         node.systemctl("start")
         people = customers.Customers(where)
         people.spend_half()
-        node.write(listen=joined)
+        node.write(listen=joined["listen"], cluster={"tls": joined["cluster"]["tls"]})
         region_steps.roll(where, name)
         region_steps.assert_remainders(people)
         assert people.charge("eu", "strict", "c0", 100)["allowed"]
-        node.write(listen=alone, regions=None)
+        node.make_standalone()
+        node.write(regions=None)
         node.systemctl("restart")
         people.count()
 
@@ -72,7 +73,7 @@ class Regions(deployment.Case):
             for name, algorithm in names.items())
         for size in (1, 2):  # from the node's own store, and by handover
             with self.subTest(size=size), tempfile.TemporaryDirectory(dir=self.folder) as folder, \
-                    deployment.Deployment(folder, both, {"eu": size}) as where:
+                    deployment.Deployment(folder, both, {"eu": size}, deadline=cluster.COUNTING_DEADLINE) as where:
                 where.start()
                 people = customers.Customers(where)
                 region_steps.roll(where, runbook.blocks("regions", "Add a region")[0])

@@ -46,7 +46,7 @@ class Disagree(deployment.Case):
         people.count()
 
     def test_a_node_that_was_stopped_learns_of_a_lower_cap_before_it_serves(self):
-        where = self.deploy(customers.LIMITS, eu=3, us=1).start()
+        where = self.deploy(customers.LIMITS, eu=3, us=1, deadline=cluster.COUNTING_DEADLINE).start()
         first, _, stopped = where.of("eu")
         people = customers.Customers(where, count=10)
         people.spend_half()

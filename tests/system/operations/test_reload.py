@@ -6,6 +6,8 @@ import deployment
 from deployment import CommandFailed, cluster
 from test_change import LIMITS, command, quota_of
 
+RELOADED = "node: eu-1\nlimits: reloaded, 4 in force, 0 overruled\nauth: reloaded\ntls: reloaded\n"
+
 
 class OneNode(deployment.Case):
     def start(self, limits=LIMITS, **settings):
@@ -45,17 +47,16 @@ eu-1: a reload would be accepted, but some counts would restart or end; long-liv
     def test_a_reload_reports_each_section_whatever_guards_the_port(self):
         node = self.start(node={"workers": 2})
         for _ in range(6):  # each connection may reach another worker
-            self.assertEqual(command(node, "reload"), (0, "node: eu-1\nlimits: reloaded, 4 in force, 0 overruled\n"))
+            self.assertEqual(command(node, "reload"), (0, RELOADED))
         node.stop()
         self.assertEqual(command(node, "reload", "--config", "node.yaml")[0], 3)
-        node.shell("""headroom token new admin ops --append tokens > /dev/null
-            openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=n -keyout key -out cert""")
-        node.write(auth={"tokens_file": "tokens"},
-                   tls={"rpc": {"certificate": "cert", "key": "key", "client_ca": "cert"}})
-        node.start()
+        node.shell("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=n "
+                   "-keyout key -out cert")
+        node.environment = {}  # neither a token nor a certificate
+        node.write(tls={"rpc": {"certificate": "cert", "key": "key", "client_ca": "cert"}})
+        node.launch()
         cluster.until("it answers", lambda: command(node, "reload", "--config", "node.yaml")[0] == 0)
-        self.assertEqual(node.systemctl("reload"),
-                         "node: eu-1\nlimits: reloaded, 4 in force, 0 overruled\nauth: reloaded\ntls: reloaded\n")
+        self.assertEqual(node.systemctl("reload"), RELOADED)
         node.put("cert", "no certificate")
         node.put("limits.yaml", customers.LIMITS)
         status, text = command(node, "reload", "--config", "node.yaml", "--json")
@@ -70,10 +71,10 @@ eu-1: a reload would be accepted, but some counts would restart or end; long-liv
         (node.etc / "envoy").mkdir()
         domain = "domain: d\ndescriptors: [{key: user, rate_limit: {unit: day, requests_per_unit: 5}}]\n"
         node.put("envoy/d.yaml", domain)
-        node.write(envoy={"config": "envoy"}, listen={"grpc": f"{node.host}:{node.rpc_port + 500}"})
+        node.write(envoy={"config": "envoy"}, listen={"grpc": f"{node.host}:{node.grpc_port}"},
+                   tls={"grpc": deployment.IDENTITY})
         node.systemctl("start")
-        self.assertEqual(node.systemctl("reload"),
-                         "node: eu-1\nlimits: reloaded, 4 in force, 0 overruled\nenvoy: reloaded\n")
+        self.assertEqual(node.systemctl("reload"), RELOADED + "envoy: reloaded\n")
         node.put("envoy/d.yaml", domain.replace("day", "fortnight"))
         node.put("limits.yaml", customers.LIMITS)
         for _ in range(2):  # also when the folder has not changed since it was refused
@@ -106,7 +107,7 @@ eu-1: a reload would be accepted, but some counts would restart or end; long-liv
         self.assertEqual(node.ask("status")["limits"]["count"], 4)
 
     def test_a_put_or_delete_leaves_the_other_limits_as_they_are(self):
-        node = self.start(node={"workers": 2})
+        node = self.start(node={"workers": 2}, cluster={"call_deadline": cluster.COUNTING_DEADLINE})
         quotas, spent = {}, {}
         for step in range(80):
             name = f"p{self.dice.randrange(10)}"
@@ -123,8 +124,8 @@ eu-1: a reload would be accepted, but some counts would restart or end; long-liv
                                  {name: quotas[name] - spent[name] for name in quotas})
         node.ask("limits.put", name="last", key=["user"], rate="1/s")
         node.systemctl("reload")  # it hashes all limits anew
-        lines = command(node, "audit", "--changes", "--last", "3", "--json")[1].splitlines()
-        before, put, reload = (json.loads(line)["policy_version"] for line in lines)
+        lines = command(node, "audit", "--changes", "--last", "5", "--json")[1].splitlines()
+        before, put, reload, _auth, _tls = (json.loads(line)["policy_version"] for line in lines)
         self.assertEqual((put == before, put == reload), (False, True))
 
     def test_a_crash_with_a_bad_file_keeps_the_limits_and_a_rename_starts_afresh(self):

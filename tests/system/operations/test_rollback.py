@@ -38,7 +38,7 @@ class Customers(customers.Customers):
 
 class Rollback(deployment.Case):
     def start(self, **sizes):
-        where = self.deploy(customers.LIMITS, **sizes).start()
+        where = self.deploy(customers.LIMITS, deadline=cluster.COUNTING_DEADLINE, **sizes).start()
         for node in where.nodes:
             node.put("limits.yaml.previous", customers.LIMITS)
         people = Customers(where, count=10)

@@ -30,7 +30,7 @@ class OneRegion(deployment.Case):
         for node in where.nodes:
             node.write(storage={"flush_interval": "60s"})
             if size == 1:
-                node.write(listen={"gossip": None}, cluster={"join": None})
+                node.make_standalone()
         self.boot(where)
         where.nodes[0].ask("limits.put", name="put", key=["put"], quota=f"{CAP}/year", scope="global")
         for node in where.nodes:
@@ -91,6 +91,7 @@ class OneRegion(deployment.Case):
         first.systemctl("restart")
         where.settle()
         self.spend_all(first)
+        self.assertGreater(min(self.spent.values()), 0)
         second.kill()
         self.spend_all(first)
 
