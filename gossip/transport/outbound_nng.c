@@ -288,8 +288,6 @@ static void note_sent(struct hr_outbound *outbound, size_t bytes)
         drop_first(outbound);
     } else if (!is_trusted(outbound)) {
         fail(outbound);
-    } else {
-        hr_watchdog_greeted(&outbound->watchdog, hr_steady_ms());
     }
     outbound->has_greeted = true;
     outbound->done = 0;

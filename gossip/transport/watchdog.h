@@ -1,8 +1,8 @@
 /* Watchdog: decides when an outbound connection is replaced, which is when its answer is overdue.
  *
  * A packet's answer is an acknowledgement (frame.h). A new connection's answer is the peer's greeting, together with a
- * packet from the member, which shows that the address is the right one. The wait for that doubles each time that it
- * runs out, so handshakes that are slow for lack of processor time are repeated less and less often.
+ * packet from the member, which shows that the address is the right one. The wait doubles each time that it runs
+ * out, until an acknowledgement comes promptly. So answers that are late because of handshakes cause fewer and fewer.
  *
  * A peer below protocol level 4 acknowledges nothing. Its packets count instead, but they come over another flow, so
  * they count only in a connection's first HR_WATCHDOG_WAIT_MS_MAX.
@@ -20,7 +20,7 @@
 
 /* Serves the successive connections to one peer. All zero is the start. */
 struct hr_watchdog {
-    uint64_t opening_ms; /* the wait for a new connection's answer */
+    uint64_t wait_ms;
     uint64_t opened_at, received_at;
     uint64_t unacknowledged_since; /* 0: no acknowledgement is due */
     uint64_t received_bytes;
@@ -29,9 +29,6 @@ struct hr_watchdog {
 
 /* TCP has connected. */
 void hr_watchdog_opened(struct hr_watchdog *watchdog, uint64_t now);
-
-/* The greeting has been sent, which completes a TLS handshake. */
-void hr_watchdog_greeted(struct hr_watchdog *watchdog, uint64_t now);
 
 /* Bytes have arrived on this connection. */
 void hr_watchdog_received(struct hr_watchdog *watchdog, size_t bytes, uint64_t now);

@@ -17,6 +17,7 @@ struct peer {
     uint64_t handshake_ms;
     uint64_t heard_until;
     uint64_t silent_from, silent_until; /* it acknowledges nothing meanwhile */
+    uint64_t lag_ms;                    /* added to the time between acknowledgements */
     bool is_old;                        /* it never does */
 };
 
@@ -35,10 +36,8 @@ static uint64_t lifetime(struct rig *rig, struct peer peer)
         }
         bool is_silent = age < peer.handshake_ms || (age >= peer.silent_from && age < peer.silent_until);
         if (age == peer.handshake_ms) {
-            hr_watchdog_greeted(&rig->watchdog, rig->now);
-            hr_watchdog_received(&rig->watchdog, HR_FRAME_HEAD_BYTES, rig->now);
-        }
-        if (!is_silent && !peer.is_old && age % HR_FRAME_ACK_MS == 0) {
+            hr_watchdog_received(&rig->watchdog, (size_t)(peer.is_old ? 1 : 2) * HR_FRAME_HEAD_BYTES, rig->now);
+        } else if (!is_silent && !peer.is_old && age % (HR_FRAME_ACK_MS + peer.lag_ms) == 0) {
             hr_watchdog_received(&rig->watchdog, HR_FRAME_HEAD_BYTES, rig->now);
         }
         if (age < peer.heard_until) {
@@ -62,6 +61,7 @@ static void a_dead_flow_is_replaced_although_its_peer_is_heard(void **state)
     struct rig rig = {0};
     const struct peer dead = {.heard_until = KEPT, .silent_from = 10000, .silent_until = KEPT};
     assert_in_range(lifetime(&rig, dead), 15000, 15500);
+    assert_in_range(lifetime(&rig, dead), 15000, 15500);
 }
 
 static void a_slow_handshake_gets_more_time_until_one_succeeds(void **state)
@@ -73,6 +73,15 @@ static void a_slow_handshake_gets_more_time_until_one_succeeds(void **state)
     assert_int_equal(lifetime(&rig, slow), 10000);
     assert_int_equal(lifetime(&rig, slow), KEPT);
     assert_int_equal(lifetime(&rig, slow), 5000);
+}
+
+static void a_peer_that_stays_slow_costs_one_replacement(void **state)
+{
+    (void)state;
+    struct rig rig = {0};
+    const struct peer slow = {.heard_until = KEPT, .lag_ms = 8000};
+    assert_in_range(lifetime(&rig, slow), 5000, 6000);
+    assert_int_equal(lifetime(&rig, slow), KEPT);
 }
 
 static void a_connection_to_a_wrong_node_is_replaced_less_and_less_often(void **state)
@@ -110,6 +119,7 @@ int main(void)
         cmocka_unit_test(a_pause_or_a_suspicion_replaces_nothing),
         cmocka_unit_test(a_dead_flow_is_replaced_although_its_peer_is_heard),
         cmocka_unit_test(a_slow_handshake_gets_more_time_until_one_succeeds),
+        cmocka_unit_test(a_peer_that_stays_slow_costs_one_replacement),
         cmocka_unit_test(a_connection_to_a_wrong_node_is_replaced_less_and_less_often),
         cmocka_unit_test(an_old_peers_packets_count_for_a_while),
         cmocka_unit_test(time_without_packets_does_not_count),
