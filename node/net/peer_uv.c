@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "gossip/transport/resolver.h"
 #include "node/core/peer_wire.h"
 #include "node/text/address_text.h"
@@ -12,6 +13,7 @@
 #define QUEUE_BYTES_FIRST (4U << 10)
 #define QUEUE_BYTES_KEPT (256U << 10) /* a larger queue is freed when it is empty */
 #define READ_BYTES (16U << 10)
+#define HANDSHAKE_DOUBLINGS_MAX 3U
 
 enum state { IDLE, CONNECTING, OPEN, CLOSING };
 
@@ -33,6 +35,7 @@ struct peer {
     hr_ns retry_at, pause;
     hr_ns waits_since; /* when `waiting` last ceased to be empty */
     uint32_t tries;
+    uint32_t slow_handshakes; /* that have timed out since a connection last opened */
     char address[HR_ADDRESS_TEXT_BYTES];
     struct hr_address parsed;
     struct queue waiting, writing, arrived;
@@ -234,6 +237,7 @@ static bool become_open(struct peer *peer)
     peer->state = OPEN;
     peer->since = now_of(peer);
     peer->pause = 0;
+    peer->slow_handshakes = 0;
     peer->all->stats.open++;
     peer->all->stats.connects++;
     make_due(peer);
@@ -462,6 +466,17 @@ static void give_up_old(struct peer *peer, hr_ns now)
     }
 }
 
+/* A handshake that has timed out doubles the time of the next, since each one adds to the load of a slow peer. */
+static void tend_connecting(struct peer *peer, hr_ns now)
+{
+    bool is_in_handshake = peer->tls != NULL;
+    uint32_t doublings = is_in_handshake ? hr_min(peer->slow_handshakes, HANDSHAKE_DOUBLINGS_MAX) : 0;
+    if (now - peer->since > HR_PEER_CONNECT_NS_MAX * (1U << doublings)) {
+        peer->slow_handshakes += is_in_handshake;
+        fail(peer);
+    }
+}
+
 /* Fails a connect or a write that has timed out, and reconnects once the pause is over. */
 static void tend(struct peer *peer, hr_ns now)
 {
@@ -472,9 +487,7 @@ static void tend(struct peer *peer, hr_ns now)
         }
         return;
     case CONNECTING:
-        if (now - peer->since > HR_PEER_CONNECT_NS_MAX) {
-            fail(peer);
-        }
+        tend_connecting(peer, now);
         return;
     case OPEN:
         if (peer->is_writing && now - peer->since > HR_PEER_STALL_NS_MAX) {

@@ -17,6 +17,7 @@
 #include "node/core/peer_wire.h"
 #include "node/net/connection_uv.h"
 #include "node/net/peer_uv.h"
+#include "node/net/tls_openssl.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define WAIT_NS_MAX (20 * HR_NS_PER_S)
@@ -40,6 +41,7 @@ struct rig {
     struct taker taker;
     uint64_t packets_back, bytes_back; /* of the other node, on the connection that was opened here */
     char address[64];
+    struct hr_tls_context *tls;
 };
 
 static struct hr_now now_of(const struct rig *rig)
@@ -285,6 +287,39 @@ static void who_refuses_is_left_alone_for_a_while(void **state)
     open_taker(rig, 0);
 }
 
+static const struct hr_tls_context *tls_of(void *user)
+{
+    return ((struct rig *)user)->tls;
+}
+
+/* The other node's loop stands still, so only its kernel answers. */
+static void a_handshake_that_times_out_doubles_the_time_of_the_next(void **state)
+{
+    static const hr_ns waits_s[] = {1, 2, 4, 8, 8};
+    struct rig *rig = *state;
+    struct hr_problem problem;
+    rig->tls = hr_tls_context_new(&(struct hr_tls_options){.is_server = false}, &problem);
+    assert_non_null(rig->tls);
+    hr_peers_free(rig->peers);
+    rig->peers = hr_peers_new(&(struct hr_peers_config){
+        .loop = &rig->loop, .clock = &rig->clock, .peers_max = PEERS_MAX, .user = rig, .tls = tls_of});
+    assert_non_null(rig->peers);
+    for (size_t i = 0; i < COUNT(waits_s); i++) {
+        struct hr_now now = now_of(rig);
+        now.steady += HR_PEER_PAUSE_NS_MAX;
+        hr_peers_connect(rig->peers, 0, hr_span_of(rig->address), now);
+        (void)uv_run(&rig->loop, UV_RUN_ONCE); /* TCP connects */
+        now.steady += waits_s[i] * HR_NS_PER_S;
+        hr_peers_connect(rig->peers, 0, hr_span_of(rig->address), now);
+        assert_int_equal(hr_peers_stats(rig->peers)->failures, i);
+        now.steady++;
+        hr_peers_connect(rig->peers, 0, hr_span_of(rig->address), now);
+        assert_int_equal(hr_peers_stats(rig->peers)->failures, i + 1);
+        assert_int_equal(uv_run(&rig->loop, UV_RUN_DEFAULT), 0);
+    }
+    hr_tls_context_free(rig->tls);
+}
+
 /* It was refused often, and is left alone for long now; then it is heard. */
 static void who_is_heard_is_tried_again_soon(void **state)
 {
@@ -498,6 +533,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(what_is_put_while_a_peer_is_away_for_a_moment_arrives, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_has_waited_too_long_is_dropped, set_up, tear_down),
         cmocka_unit_test_setup_teardown(who_refuses_is_left_alone_for_a_while, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_handshake_that_times_out_doubles_the_time_of_the_next, set_up, tear_down),
         cmocka_unit_test_setup_teardown(who_is_heard_is_tried_again_soon, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_peer_that_goes_and_returns_is_found_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_member_that_moved_is_asked_at_its_new_address, set_up, tear_down),
