@@ -14,9 +14,6 @@ elseif(BUILD_TESTING AND NOT Python3_EXECUTABLE)
   message(FATAL_ERROR "${python_problem}")
 endif()
 include(CTest)
-if(BUILD_TESTING)
-  find_package(Python3 REQUIRED COMPONENTS Interpreter)
-endif()
 
 # headroom_label(LABELS test...): adds labels to tests of the current folder.
 # docs/internals/testing.md says what each one means.

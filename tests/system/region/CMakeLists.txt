@@ -1,15 +1,16 @@
 # Regions of real nodes: on loopback, and for `wan` over links that act on packets, as root.
 headroom_divide(caps Loads)
 headroom_divide(changes Reserved Periodic)
-headroom_divide(dead_link three_nodes=ThreeNodesEach Tls OtherFaults Released figures=Figures,--strict)
+headroom_divide(dead_link three_nodes=ThreeNodesEach Cleartext OtherFaults Released figures=Figures,--strict)
 headroom_divide(notices Balances)
 headroom_divide(replacement OtherWays)
+headroom_divide(returns RunTimeChanges)
 headroom_divide(usage_faults Starved) # the script runs its other cases side by side
 headroom_divide(wan Reports Released Reboots FullSize Sustained)
 headroom_scripts(region region EXCEPT overload)
 
 headroom_label(slow region/journal region/memory region/strangers region/replacement_other_ways region/wan_released
-               region/dead_link_tls region/dead_link_other_faults region/dead_link_released)
+               region/dead_link_cleartext region/dead_link_other_faults region/dead_link_released)
 set_tests_properties(region/dead_link_released PROPERTIES FIXTURES_REQUIRED released_0.3.0)
 set_tests_properties(region/wan_released PROPERTIES FIXTURES_REQUIRED released)
 
