@@ -3,7 +3,6 @@ deploy/gateways/ must pass. All of it is on loopback. Clients differ by their so
 import base64
 import collections
 import contextlib
-import hashlib
 import http.client
 import http.server
 import itertools
@@ -19,10 +18,13 @@ import threading
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "system" / "region"))
 import cluster  # noqa: E402  its folder is known only now
+import credentials
+from background import background
 
 RECIPES = HERE.parent.parent / "deploy" / "gateways"
 DOCS = HERE.parent.parent / "docs"
-TOKEN = "a-token-for-this-test"
+TOKEN = credentials.TOKENS["check"]
+RECIPES_LACK = "auth", "tls.api", "tls.grpc"  # as published, they send no token and speak cleartext
 PASSWORD = [("Authorization", "Basic " + base64.b64encode(b"ann:secret").decode())]
 WRONG_PASSWORD = [("Authorization", "Basic " + base64.b64encode(b"ann:wrong").decode())]
 LIMIT = 5
@@ -118,54 +120,69 @@ class Upstream(http.server.ThreadingHTTPServer):
 
 
 class Region(cluster.Cluster):
-    """Nodes with the doors node.api and node.grpc (HOST:PORT). more: further lines for their node files."""
+    """Its nodes have the address of a door in node.api and node.grpc. more: further lines for their node files."""
 
     def __init__(self, build, folder, limits=LIMITS, more="", **options):
-        super().__init__(build, str(folder), limits, deadline="2s", **options)
-        self.ports = itertools.count(cluster.PORT_FIRST + 4000)
+        super().__init__(build, str(folder), limits, **options)
+        self.ports = itertools.count(cluster.PORT_FIRST + 1000 * len(cluster.ALL_DOORS))
         for node in self.nodes:
-            node.api, node.grpc = (f"{self.host}:{node.rpc_port + offset}" for offset in (2000, 3000))
-            file = pathlib.Path(node.file)
-            doors = f'listen: {{api: "{node.api}", grpc: "{node.grpc}", '
-            file.write_text(file.read_text().replace("listen: {", doors) + more)
+            node.api, node.grpc = (f"{self.host}:{node.port(door)}" for door in ("api", "grpc"))
+            node.write(more=more)
 
     def free_address(self):
         return f"{self.host}:{next(self.ports)}"
 
-    def start(self):
-        super().start()
-        cluster.until("the doors are open", lambda: all(map(is_open, self.nodes)))
-        return self
 
+class RecipeRegion(Region):
+    """For the recipes. added: those of RECIPES_LACK that the test adds to its recipe."""
 
-def is_open(node):
-    with contextlib.suppress(ConnectionError):
-        socket.create_connection(tuple(node.api.split(":")), cluster.ANSWER_S_MAX).close()
-        return True
+    def __init__(self, *arguments, added=(), **options):
+        super().__init__(*arguments, doors=(*cluster.SHIPPED_DOORS, "grpc"), omit=set(RECIPES_LACK) - set(added),
+                         **options)
 
 
 def is_ready(node):
     """Until a node is ready, its doors refuse or reset connections."""
-    with contextlib.suppress(ConnectionError):
-        return ask(node.api, "/readyz").status == 200
+    with contextlib.suppress(OSError):
+        return node.fetch("/readyz").status == 200
+
+
+def edit(node, pattern, replacement):
+    """Changes one place of its node file."""
+    file = pathlib.Path(node.file)
+    text, count = re.subn(pattern, replacement, file.read_text())
+    assert count == 1, f"{pattern} is in the node file {count} times"
+    file.write_text(text)
+
+
+@contextlib.contextmanager
+def one_connection(node):
+    """Spares node.ask a TLS handshake for each call, from any thread. The node must not restart meanwhile."""
+    def ask(method, **params):
+        with lock:
+            return client.ask(method, **params)
+
+    with contextlib.closing(node.client()) as client:
+        lock, node.ask = threading.Lock(), ask
+        try:
+            yield node
+        finally:
+            del node.ask
 
 
 @contextlib.contextmanager
 def node_with_auth(build, folder, more=""):
     """A region of one node, which knows TOKEN."""
     folder.mkdir()
-    (folder / "tokens").write_text(f"check gateway {hashlib.sha256(TOKEN.encode()).hexdigest()}\n")
-    with Region(build, folder, more=more + "auth: {tokens_file: tokens}\n", size=1) as region:
-        node = region.nodes[0].start()
-        cluster.until("the node is ready", lambda: is_ready(node))
-        yield region
+    with RecipeRegion(build, folder, more=more, size=1, added=["auth"]) as region:
+        yield region.start()
 
 
 @contextlib.contextmanager
 def node_with_failing_disk(build, folder):
     """A node that is ready, but answers 503 to every check with an API key."""
     limits = "limits: [{name: stored, key: [api_key], quota: 1000/year, durability: reserved}]\n"
-    with Region(build, folder, limits, size=1) as region:
+    with RecipeRegion(build, folder, limits, size=1) as region:
         node = region.start().nodes[0]
         resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (0, 0))
         assert ask(node.api, "/v1/auth", new_key()).status == 503 and ask(node.api, "/readyz").status == 200
@@ -202,23 +219,31 @@ def with_tls(name, text):
     return text
 
 
+def other_ca(folder):
+    """The file of an authority that has signed no node's certificate."""
+    subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=other "
+                   "-keyout other.key -out other.pem".split(), cwd=folder, check=True, capture_output=True)
+    return f"{folder}/other.pem"
+
+
 def tls_cases(folder):
-    """Writes server.pem and server.key. Returns changes to the manual's TLS lines: the right ones, then wrong ones."""
-    for name in ("server", "other"):
-        subprocess.run(f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} "
-                       f"-addext subjectAltName=DNS:headroom.internal -keyout {name}.key -out {name}.pem".split(),
-                       cwd=folder, check=True, capture_output=True)
-    right = {"/etc/headroom/ca.pem": str(folder / "server.pem")}
+    """Changes to the manual's TLS lines: the right ones, then wrong ones."""
+    right = {"/etc/headroom/ca.pem": credentials.ca()}
     return right, {"name": {**right, "headroom.internal": "other.internal"},
-                   "ca": {"/etc/headroom/ca.pem": str(folder / "other.pem")}}
+                   "ca": {"/etc/headroom/ca.pem": other_ca(folder)}}
 
 
-def copy_recipe(name, folder, replacements, tls=False):
-    """A recipe as users copy it, with nothing changed but its addresses and paths, or the lines that are offered."""
+def copy_recipe(name, folder, replacements, tls=False, on_change=lambda old: None):
+    """A recipe as users copy it, with nothing changed but its addresses and paths, or the lines that are offered.
+    on_change gets each text that is replaced."""
+    def replace(found):
+        on_change(found[0])
+        return replacements[found[0]]
+
     text = (RECIPES / name).read_text()
     text = with_tls(name, text) if tls else text
     longest_first = sorted(replacements, key=len, reverse=True)
-    text = re.sub("|".join(map(re.escape, longest_first)), lambda found: replacements[found[0]], text)
+    text = re.sub("|".join(map(re.escape, longest_first)), replace, text)
     text = re.sub(r"10\.0\.0\.\d:7403", lambda found: replacements[found[0]], text)  # in the changed lines
     assert not re.search(r"10\.0\.0\.\d|[ \"]:80\b|listen 80", text), f"{name} has an address that is not on loopback"
     copy = folder / pathlib.Path(name).name
@@ -465,17 +490,14 @@ def check_late_refund(gateway, upstream, node):
     upstream.leave.clear()
     while upstream.entered.acquire(blocking=False):
         pass
-    slow = threading.Thread(target=expect, args=(gateway, 200, "/slow", key))
-    slow.start()
-    assert upstream.entered.acquire(timeout=cluster.SETTLE_S_MAX) and not slot_is_free()
-    cluster.until("the charge has left the window", lambda: used() == 0)
-    node.ask("check", attributes=attributes, limits=["recent"], cost=5)
-    upstream.leave.set()
-    slow.join()
+    with background(expect, gateway, 200, "/slow", key, stop=upstream.leave):
+        assert upstream.entered.acquire(timeout=cluster.SETTLE_S_MAX) and not slot_is_free()
+        cluster.until("the charge has left the window", lambda: used() == 0)
+        assert node.ask("check", attributes=attributes, limits=["recent"], cost=5)["allowed"]
     cluster.until("the end of the request has reached the node", slot_is_free)
     seen = set()
     cluster.until("the later charge has left the window", lambda: seen.add(used()) or 0 in seen)
-    assert seen <= {5, 0}, f"{gateway.name}: {seen}"
+    assert seen == {5, 0}, f"{gateway.name}: {seen}"
 
 
 def check_no_node_is_trusted(gateway):
@@ -505,20 +527,16 @@ def check_rolling_restart(region, gateways):
     done, counts, keys = threading.Event(), [[] for _ in gateways], [new_key() for _ in gateways]
     for gateway, key in zip(gateways, keys):
         spend(gateway, "/keyed", key)
-    threads = [threading.Thread(target=load, args=arguments) for arguments in zip(gateways, keys, counts)]
-    for thread in threads:
-        thread.start()
-    try:
+    with contextlib.ExitStack() as loads:
+        for arguments in zip(gateways, keys, counts):
+            loads.enter_context(background(load, *arguments, stop=done))
+        wait_for_traffic()
         for node in region.nodes:
             node.stop()
             wait_for_traffic()
             node.start()
             region.settle()
             wait_for_traffic()
-    finally:
-        done.set()
-        for thread in threads:
-            thread.join()
     wrong = {gateway.name: collections.Counter(seen) for gateway, seen in zip(gateways, counts)
              if set(seen) != {("honest", 200), ("spent", 429)}}
     assert not wrong, wrong

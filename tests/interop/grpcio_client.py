@@ -1,6 +1,7 @@
 """grpcio with the stubs of Envoy's own API, against a node that admits two requests of a user in a day.
 
-    python grpcio_client.py HOST:PORT"""
+    python grpcio_client.py HOST:PORT CA_FILE TOKEN"""
+import pathlib
 import sys
 
 import grpc
@@ -13,7 +14,10 @@ def request(user, **options):
     return RateLimitRequest(domain="clients", descriptors=[RateLimitDescriptor(entries=[entry], **options)])
 
 
-with grpc.insecure_channel(sys.argv[1], [("grpc.enable_http_proxy", 0)]) as channel:
+address, ca, token = sys.argv[1:]
+credentials = grpc.composite_channel_credentials(grpc.ssl_channel_credentials(pathlib.Path(ca).read_bytes()),
+                                                 grpc.access_token_call_credentials(token))
+with grpc.secure_channel(address, credentials, [("grpc.enable_http_proxy", 0)]) as channel:
     ask = channel.unary_unary("/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit",
                               RateLimitRequest.SerializeToString, RateLimitResponse.FromString)
     status = ask(request("first"), timeout=30).statuses[0]

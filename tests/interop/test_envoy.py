@@ -15,7 +15,7 @@ import unittest
 import gateway
 import programs
 from envoy_sites import NATIVE, PROTECTED, RECIPES, Sites
-from gateway import cluster, expect, new_key, new_source
+from gateway import cluster, credentials, expect, new_key, new_source
 
 sys.path.insert(0, str(gateway.HERE.parent / "system" / "doors"))
 from envoy_nodes import avoid_full_hour, brief, post_json, request
@@ -50,8 +50,8 @@ def write_config(folder, text):
 
 def check_grpcurl(program, node):
     def grpcurl(*arguments, data=None):
-        return programs.run([program, "-plaintext", *(["-d", json.dumps(data)] if data else []), node.grpc, *arguments],
-                            env={})
+        return programs.run([program, "-cacert", credentials.ca(), "-H", f"authorization: Bearer {gateway.TOKEN}",
+                             *(["-d", json.dumps(data)] if data else []), node.grpc, *arguments], env={})
 
     assert grpcurl("list").split() == [SERVICE, "grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection"]
     assert "rpc ShouldRateLimit" in grpcurl("describe")
@@ -95,18 +95,26 @@ def check_outage(region, edge, closed, small):
     assert (denial.status, denial.headers["Retry-After"]) == (429, "1"), denial
 
 
-def one_region(build, folder, sites, python, grpcurl):
+def grpc_clients(build, folder, python, grpcurl):
+    with gateway.Region(build, write_config(folder, CLIENTS), more="envoy: {config: envoy}",
+                        doors=(*cluster.SHIPPED_DOORS, "grpc"), deadline=cluster.COUNTING_DEADLINE) as region:
+        region.start()
+        avoid_full_hour()
+        subprocess.run([python, "-B", gateway.HERE / "grpcio_client.py", region.nodes[0].grpc, credentials.ca(),
+                        gateway.TOKEN], check=True, timeout=120)
+        check_grpcurl(grpcurl, region.nodes[1])
+
+
+def one_region(build, folder, sites):
     more = "envoy: {config: envoy, native_domains: [edge, sidecar]}\n"
-    with gateway.Region(build, write_config(folder, CLIENTS), more=more) as region:
+    with gateway.RecipeRegion(build, write_config(folder, CLIENTS), more=more,
+                              deadline=cluster.COUNTING_DEADLINE) as region:
         region.start()
         edge = sites.start("edge", "envoy-edge.yaml", region, region.nodes)
         sidecar = sites.start("sidecar", "envoy-sidecar.yaml", region, region.nodes)
         closed = sites.start("closed", "envoy-edge.yaml", region, region.nodes, CLOSED)
         small = sites.start("small", "envoy-sidecar.yaml", region, region.nodes,
                             {"2000, tokens_per_fill: 2000, fill_interval: 1s": "50, fill_interval: 86400s"})
-        avoid_full_hour()
-        subprocess.run([python, "-B", gateway.HERE / "grpcio_client.py", region.nodes[0].grpc], check=True, timeout=120)
-        check_grpcurl(grpcurl, region.nodes[1])
         for envoy in (edge, sidecar, closed, small):
             envoy.wait_until_limiting()
         for envoy in (edge, sidecar):
@@ -121,8 +129,8 @@ def one_region(build, folder, sites, python, grpcurl):
 def over_tls(build, folder, sites):
     folder.mkdir()
     right, wrong = gateway.tls_cases(folder)
-    more = "envoy: {native_domains: [edge, sidecar]}\ntls: {grpc: {certificate: server.pem, key: server.key}}\n"
-    with gateway.Region(build, folder, more=more, size=1) as region:
+    more = "envoy: {native_domains: [edge, sidecar]}\n"
+    with gateway.RecipeRegion(build, folder, more=more, size=1, added=["tls.grpc"]) as region:
         region.start()
         for name in ("edge", "sidecar"):
             envoy = sites.start(f"{name}-tls", f"envoy-{name}.yaml", region, region.nodes, right, tls=True)
@@ -170,14 +178,11 @@ def check_strict_limit(nodes):
 
 def two_regions(build, folder, sites):
     more = "envoy: {config: envoy}\nregions: {eu: {weight: 1}, us: {weight: 1}}\n"
-    with gateway.Region(build, write_config(folder, GLOBAL), "limits: []\n", more, size=2) as world:
-        us = pathlib.Path(world.nodes[1].file)
-        us.write_text(us.read_text().replace("region: eu", "region: us"))
+    with gateway.RecipeRegion(build, write_config(folder, GLOBAL), "limits: []\n", more, size=2) as world:
+        world.nodes[1].write(more=more, region="us")
         avoid_full_hour()
-        envoys = []
-        for node in world.nodes:
-            node.start().api_port = int(node.api.split(":")[1])
-            envoys.append(sites.start(node.name, "envoy-edge.yaml", world, [node]))
+        cluster.start_all(world.nodes)
+        envoys = [sites.start(node.name, "envoy-edge.yaml", world, [node]) for node in world.nodes]
         for envoy in envoys:
             envoy.wait_until_limiting()
         for node in world.nodes:
@@ -280,11 +285,14 @@ class Envoy(unittest.TestCase):
     def each_recipe(self, changes=None):
         """A node, and an Envoy with each recipe."""
         self.folder.mkdir()
-        region = self.enterContext(gateway.Region(BUILD, self.folder, more=NATIVE, size=1)).start()
+        region = self.enterContext(gateway.RecipeRegion(BUILD, self.folder, more=NATIVE, size=1)).start()
         return region.nodes[0], self.sites.start_each(region, region.nodes, changes)
 
     def test_one_region(self):
-        one_region(BUILD, self.folder, self.sites, self.tools / "python", programs.conda(BUILD, "grpcurl", GRPCURL))
+        one_region(BUILD, self.folder, self.sites)
+
+    def test_grpc_clients(self):
+        grpc_clients(BUILD, self.folder, self.tools / "python", programs.conda(BUILD, "grpcurl", GRPCURL))
 
     def test_two_regions(self):
         two_regions(BUILD, self.folder, self.sites)
@@ -310,7 +318,7 @@ class Envoy(unittest.TestCase):
 
     def check_tracers(self, recipes, changes, sizes):
         self.folder.mkdir()
-        region = self.enterContext(gateway.Region(BUILD, self.folder, more=NATIVE, size=1)).start()
+        region = self.enterContext(gateway.RecipeRegion(BUILD, self.folder, more=NATIVE, size=1)).start()
         for tracer, recipe in itertools.product(TRACERS, recipes):
             with self.subTest(tracer=tracer, recipe=recipe):
                 envoy = self.sites.start(f"{tracer}-{recipe}", f"envoy-{recipe}.yaml", region, region.nodes,

@@ -68,12 +68,8 @@ class Case(unittest.TestCase):
 
     @classmethod
     def region(cls, name, limits=LIMITS, more=NATIVE, size=1):
-        """With the nodes' default call deadline."""
         (cls.folder / name).mkdir(exist_ok=True)
-        region = cls.enterClassContext(gateway.Region(BUILD, cls.folder / name, limits, more, size=size))
-        for file in (pathlib.Path(node.file) for node in region.nodes):
-            file.write_text(file.read_text().replace(", call_deadline: 2s", ""))
-        return region.start()
+        return cls.enterClassContext(gateway.RecipeRegion(BUILD, cls.folder / name, limits, more, size=size)).start()
 
 
 def look(node, **attributes):

@@ -7,7 +7,7 @@ import unittest
 import ext_authz
 import gateway
 import test_gateways as recipes
-from gateway import expect, new_key
+from gateway import cluster, expect, new_key
 from test_gateways import BUILD, Recipe
 
 ONE_KEY = re.search(r"```yaml\nrules:\n(  - \{name: one-key.*?)```", (gateway.RECIPES / "README.md").read_text(),
@@ -37,7 +37,8 @@ class Filter(recipes.Fixtures):
 
     @classmethod
     def new_region(cls):
-        return gateway.Region(BUILD, cls.new_folder(), recipes.LIMITS + ONE_KEY, recipes.API)
+        return gateway.RecipeRegion(BUILD, cls.new_folder(), recipes.LIMITS + ONE_KEY, recipes.API,
+                                    deadline=cluster.COUNTING_DEADLINE)
 
     def start(self, site):
         return ext_authz.start(BUILD, site, self.translate)
@@ -68,7 +69,7 @@ class Filter(recipes.Fixtures):
             gateway.spend(proxy, "/keyed", [*new_key(), ("X-Headroom-Token", "wrong")])
 
     def test_without_nodes_it_fails_as_told(self):
-        with gateway.Region(BUILD, self.new_folder(), size=1) as region:
+        with gateway.RecipeRegion(BUILD, self.new_folder(), size=1) as region:
             region.start()
             proxy, closed = self.limiting({}, region), self.limiting(self.CLOSED, region)
             region.nodes[0].kill()
@@ -92,7 +93,7 @@ class EnvoyGateway(Filter, unittest.TestCase):
     test_rolling_restart_then_crashes = Recipe.test_rolling_restart_then_crashes
 
     def test_another_node_decides_when_one_hangs(self):
-        hanging = self.enterContext(gateway.Region(BUILD, self.new_folder(), size=1)).start().nodes[0]
+        hanging = self.enterContext(gateway.RecipeRegion(BUILD, self.new_folder(), size=1)).start().nodes[0]
         proxy, spent = self.limiting({"10.0.0.2:7403": hanging.api}), self.spent_key()
         hanging.pause()
         for _ in range(3):

@@ -7,7 +7,6 @@ import concurrent.futures
 import contextlib
 import itertools
 import pathlib
-import re
 import tempfile
 import threading
 import time
@@ -79,10 +78,10 @@ def new_folder():
 
 
 def new_region():
-    region = unittest.enterModuleContext(gateway.Region(recipes.BUILD, new_folder(), LIMITS, API))
+    region = unittest.enterModuleContext(gateway.RecipeRegion(recipes.BUILD, new_folder(), LIMITS, API,
+                                                              deadline=gateway.cluster.COUNTING_DEADLINE))
     for node in region.nodes:
-        file = pathlib.Path(node.file)
-        file.write_text(re.sub("memory: .*", "memory: {counters: 1000}", file.read_text()))
+        gateway.edit(node, "memory: .*", "memory: {counters: 1000}")
     return region.start()
 
 

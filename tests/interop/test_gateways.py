@@ -46,6 +46,7 @@ class Site:
 
     def __init__(self, folder, region, upstream, change, tls=False):
         self.tls = tls
+        self.unchanged = {old for old in change if not re.fullmatch(r"10\.0\.0\.\d:7403", old)}
         self.folder, self.address = folder, region.free_address()
         balancer = region.free_address()
         self.root = programs.debian(BUILD, "gateways", PACKAGES)
@@ -58,9 +59,10 @@ class Site:
                        "/etc/headroom/lua": str(gateway.RECIPES / "lua"), "/etc/headroom": str(folder), **change}
 
     def copy(self, name):
-        return copy_recipe(name, self.folder, self.names, self.tls)
+        return copy_recipe(name, self.folder, self.names, self.tls, self.unchanged.discard)
 
     def run(self, *command):
+        assert not self.unchanged, f"the recipe lacks {self.unchanged}"
         env = {**programs.environment(self.root), "HOME": str(self.folder)}
         return Gateway(self.folder.name, self.address, command, self.folder, env)
 
@@ -80,7 +82,7 @@ class Fixtures:
 
     @classmethod
     def new_region(cls):
-        return gateway.Region(BUILD, cls.new_folder(), LIMITS, API)
+        return gateway.RecipeRegion(BUILD, cls.new_folder(), LIMITS, API, deadline=cluster.COUNTING_DEADLINE)
 
     def launch(self, region, change, tls=False):
         return self.start(Site(self.new_folder(), region, self.upstream, change, tls))
@@ -97,8 +99,10 @@ class Recipe(Fixtures):
 
     CLOSED     the one that the recipe offers for failing closed
     PROTECTED  the proxy's own password on /admin, and its own refusal of /private with 403
-    SOURCES    what it needs to pass on cookies and bearer tokens"""
+    SOURCES    what it needs to pass on cookies and bearer tokens
+    PATIENT    more time to connect, which for some includes a TLS handshake on a busy machine"""
     SOURCES = {}
+    PATIENT = {"250ms": "15s"}
 
     def test_limit(self):
         gateway.check_limit(self.limiting())
@@ -172,7 +176,7 @@ class Recipe(Fixtures):
         expect(proxy, 403, "/private")
 
     def check_protected_in_outage_too(self, change):
-        with gateway.Region(BUILD, self.new_folder(), size=1) as region:
+        with gateway.RecipeRegion(BUILD, self.new_folder(), size=1) as region:
             proxy = self.limiting(change, region.start())
             self.check_protected(proxy)
             region.nodes[0].kill()
@@ -224,7 +228,7 @@ class Recipe(Fixtures):
 
     def test_another_node_decides_when_one_hangs(self):
         """The node that hangs is of another region, so that the counters stay where they are."""
-        hanging = self.enterContext(gateway.Region(BUILD, self.new_folder(), LIMITS, size=1)).start().nodes[0]
+        hanging = self.enterContext(gateway.RecipeRegion(BUILD, self.new_folder(), LIMITS, size=1)).start().nodes[0]
         proxy, spent = self.limiting({"10.0.0.2:7403": hanging.api}), self.spent_key()
         hanging.pause()
         self.ask_at_once(proxy, spent)
@@ -235,7 +239,7 @@ class Recipe(Fixtures):
             time.sleep(0.1)  # the requests span several health checks
 
     def test_it_is_an_outage_when_all_nodes_hang(self):
-        with gateway.Region(BUILD, self.new_folder(), LIMITS, size=1) as region:
+        with gateway.RecipeRegion(BUILD, self.new_folder(), LIMITS, size=1) as region:
             proxy = self.limiting(region=region.start())
             region.nodes[0].pause()
             with gateway.connect(proxy, "127.0.0.1") as connection:
@@ -249,11 +253,9 @@ class Recipe(Fixtures):
         expect(self.limiting(), 400, "/priced", new_key())
 
     def test_tls(self):
-        """HAProxy and nginx count the handshake as connecting, which can take long on a busy machine."""
-        folder, patient = self.new_folder(), {**self.CLOSED, "250ms": "15s"}
+        folder, patient = self.new_folder(), self.CLOSED | self.PATIENT
         right, wrong = gateway.tls_cases(folder)
-        more = "tls: {api: {certificate: server.pem, key: server.key}}\n"
-        with gateway.Region(BUILD, folder, more=more, size=1) as region:
+        with gateway.RecipeRegion(BUILD, folder, size=1, added=["tls.api"]) as region:
             with self.launch(region.start(), patient | right, tls=True) as proxy:
                 proxy.wait_until_limiting()
                 gateway.check_limit(proxy)
@@ -385,7 +387,7 @@ class NginxFlood(Fixtures, unittest.TestCase):
     RECIPE, MODULES, start = Nginx.RECIPE, Nginx.MODULES, Nginx.start
 
     def check_busy_then_dead(self, change, places):
-        region = self.enterContext(gateway.Region(BUILD, self.new_folder(), LIMITS, size=1)).start()
+        region = self.enterContext(gateway.RecipeRegion(BUILD, self.new_folder(), LIMITS, size=1)).start()
         limits = gateway.local_limits(capacity=10, total_capacity=4000)
         node, proxy = region.nodes[0], self.limiting(limits | change, region)
         expect(proxy, 403, "/closed", method="POST", body=b"data")
@@ -426,7 +428,8 @@ class NginxShortWait(Fixtures, unittest.TestCase):
     @classmethod
     def new_region(cls):
         smooth = "  - {name: smooth, algorithm: leaky_bucket, rate: 1/s, burst: 20, when: {path: /smooth}}\n"
-        return gateway.Region(BUILD, cls.new_folder(), gateway.LIMITS + smooth, cls.NODE_FILE)
+        return gateway.RecipeRegion(BUILD, cls.new_folder(), gateway.LIMITS + smooth, cls.NODE_FILE,
+                                    deadline=cluster.COUNTING_DEADLINE)
 
     def test_a_request_waits_for_two_nodes_when_all_hang(self):
         region = self.enterContext(self.new_region()).start()
@@ -440,7 +443,7 @@ class NginxShortWait(Fixtures, unittest.TestCase):
         self.assertTrue(3 <= waited_s < NODE_TIMEOUT_S, waited_s)
 
     def test_another_node_decides_when_one_hangs(self):
-        hanging = self.enterContext(gateway.Region(BUILD, self.new_folder(), size=1)).start().nodes[0]
+        hanging = self.enterContext(gateway.RecipeRegion(BUILD, self.new_folder(), size=1)).start().nodes[0]
         proxy, spent = self.limiting(self.CHANGE | {"10.0.0.2:7403": hanging.api}), Recipe.spent_key(self)
         hanging.pause()
         Recipe.ask_at_once(self, proxy, spent)
@@ -505,6 +508,7 @@ class LuaModule:
 
 class NginxLua(LuaModule, Nginx):
     RECIPE = "nginx-lua.conf"
+    PATIENT = {}
 
     @staticmethod
     def local_limits(capacity, total_capacity):
@@ -595,9 +599,9 @@ class HAProxy(Recipe, unittest.TestCase):
                 expect(proxy, 429, "/keyed", key)
             return forwards() - earlier <= 5
 
-        region, key = self.enterContext(self.new_region()), new_key()
-        for file in (pathlib.Path(node.file) for node in region.nodes):
-            file.write_text(file.read_text().replace("cluster: {", "cluster: {layout: single-owner, "))
+        region, key = self.enterContext(gateway.RecipeRegion(BUILD, self.new_folder(), LIMITS)), new_key()
+        for node in region.nodes:
+            node.write(more=API, layout="single-owner")
         last = "    server node3 10.0.0.3:7403\n"
         more = re.search(r"```haproxy\n(.*?)```", (gateway.DOCS / "guides/gateways.md").read_text(), re.DOTALL)[1]
         text = re.sub(r"10\.0\.0\.(\d):7403", lambda found: region.nodes[int(found[1]) - 1].api, last + more)
@@ -627,7 +631,9 @@ class HAProxy(Recipe, unittest.TestCase):
 
     def short_timeouts(self):
         script, text = self.new_folder() / "haproxy.lua", (gateway.RECIPES / "lua/haproxy.lua").read_text()
-        script.write_text(re.sub(r"TIMEOUT_MS = \d+", "TIMEOUT_MS = 500", text))
+        text, count = re.subn(r"TIMEOUT_MS = \d+", "TIMEOUT_MS = 500", text)
+        self.assertGreater(count, 0)
+        script.write_text(text)
         return {"/etc/headroom/lua/haproxy.lua": str(script)}
 
 

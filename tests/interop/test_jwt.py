@@ -23,7 +23,7 @@ def encoded(data):
 class Claims(Fixtures, unittest.TestCase):
     @classmethod
     def new_region(cls):
-        return gateway.Region(BUILD, cls.new_folder(), LIMITS, NODE_FILE, size=1)
+        return gateway.RecipeRegion(BUILD, cls.new_folder(), LIMITS, NODE_FILE, size=1)
 
     @classmethod
     def setUpClass(cls):

@@ -55,12 +55,12 @@ class PaidApi(case.Case):
     def setUp(self):
         super().setUp()
         world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, LIMITS, ("eu", "us"),
-                                                size=self.times(1, 3), deadline="5s"))
+                                                size=self.times(1, 3), deadline=cluster.COUNTING_DEADLINE,
+                                                omit=gateway.RECIPES_LACK))
         self.nodes = [node for region in world.regions.values() for node in region.nodes]
         for node in self.nodes:
-            node.api, file = f"{node.host}:{node.http_port}", pathlib.Path(node.file)
-            file.write_text(file.read_text().replace("listen: {", f'listen: {{api: "{node.api}", ') + NODE_FILE +
-                            "chaos: true\n")
+            node.api = f"{node.host}:{node.api_port}"
+            world.write(node, more=NODE_FILE + "chaos: true")
         world.start()
         cluster.until("the nodes are ready", lambda: all(map(gateway.is_ready, self.nodes)))
         self.upstream = self.enterContext(gateway.Upstream())
@@ -88,7 +88,7 @@ class PaidApi(case.Case):
 
     def shell(self, command, node, **options):
         path = [os.path.abspath(case.OPTIONS.build), os.path.dirname(sys.executable), os.defpath]
-        env = {"PATH": ":".join(path), "HEADROOM_NODE": f"{node.host}:{node.rpc_port}"}
+        env = {"PATH": ":".join(path), **node.variables()}
         return subprocess.Popen(command, shell=True, cwd=self.folder, env=env, text=True, **options)
 
     def follow(self, step, node):

@@ -47,7 +47,7 @@ rules:
 
 def new_region(folder):
     more = f"api: {json.dumps(API, ensure_ascii=False)}\n{NATIVE}"
-    return gateway.Region(recipes.BUILD, folder, LIMITS, more, size=1)
+    return gateway.RecipeRegion(recipes.BUILD, folder, LIMITS, more, size=1)
 
 
 def deny(proxy, status, path, headers=(), **options):
