@@ -8,6 +8,8 @@ import suite
 
 rpc = suite.cluster.rpc
 CHARGING = {"check", "charge", "refund", "report"}
+# For a node behind a relay, which reads each request to count it or to strike it. It knows no login.
+OMIT = "auth", "tls.rpc"
 
 
 class Relays:
@@ -20,16 +22,25 @@ class Relays:
         """How often the client has sent each method."""
 
     def add(self, node):
-        """The address of a new relay to this node."""
-        listener = socket.create_server(("127.0.0.1", 0))
+        """The address of a new relay to this node. The node's certificate does not name it."""
+        listener = socket.create_server((suite.cluster.own_host(), 0))
         self.sockets.append(listener)
         spawn(self.accept, listener, node)
-        return f"127.0.0.1:{listener.getsockname()[1]}"
+        return "{}:{}".format(*listener.getsockname())
 
     def set_fault(self, fault):
-        self.fault = fault
+        self.assert_struck()
         if fault == "heal":
             self.hung.clear()
+        else:
+            self.fault = fault
+
+    def refuse(self, error):
+        self.assert_struck()
+        self.refusal = error
+
+    def assert_struck(self):
+        assert not (self.fault or self.refusal), f"no request has met {self.fault or self.refusal}"
 
     def accept(self, listener, node):
         while True:

@@ -1,9 +1,8 @@
 """Plays the scenarios of calls.json. All agents take each step together, and so share the slow faults of nodes."""
 import contextlib
-import hashlib
+import functools
 import itertools
-import pathlib
-import subprocess
+import tempfile
 import time
 import unittest
 
@@ -15,22 +14,15 @@ CLIENTS = {"python-sync": "python", "python-asyncio": "python", "c": "c", "go": 
 # A scenario that needs what a client leaves out is skipped for that client.
 LEFT_OUT = {"c": ("the C agent has no", {"lease", "wait", "waiters", "reserve", "throttle", "flood", "events"}),
             "java": ("the Java client leaves out", {"direct routing", "wait", "waiters", "reserve", "throttle"})}
-SECURED = "auth: {tokens_file: tokens}\ntls: {rpc: {certificate: node.pem, key: node.key}}\n"
 
 
-def start_region(stack, kind):
-    region = suite.new_region(stack, (suite.DATA / "calls.yaml").read_text(encoding="utf-8"),
-                              SECURED if kind == "secured" else "", size=3 if kind == "three" else 1)
-    if kind != "secured":
-        return region.start()
-    pathlib.Path(region.folder, "tokens").write_text(f"check app {hashlib.sha256(b'right').hexdigest()}\n")
-    for name in "node", "other":
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                        "-subj", f"/CN={name}", "-addext", f"subjectAltName=IP:{region.host}", "-keyout", f"{name}.key",
-                        "-out", f"{name}.pem"], cwd=region.folder, check=True, capture_output=True)
-    node = region.nodes[0].start()
-    until("the node is ready", lambda: suite.gateway.is_ready(node))
-    return region
+def start_region(stack, kind, omit=()):
+    limits = (suite.DATA / "calls.yaml").read_text(encoding="utf-8")
+    return suite.new_region(stack, limits, size=3 if kind == "three" else 1, omit=omit).start()
+
+
+def has_relay(steps):
+    return any(name.startswith("relay") for step in steps for name in step.get("open", {}).get("nodes", ()))
 
 
 def needs(steps):
@@ -44,7 +36,8 @@ def contains(output, expected):
 class Player:
     """One agent in one scenario, with a key and relays of its own. Each kind of step is a method."""
 
-    def __init__(self, name, region):
+    def __init__(self, name, region, access):
+        self.access = access
         self.name, self.region, self.key = name, region, suite.new_key()
         self.stack = contextlib.ExitStack()
         self.relays = self.stack.enter_context(relay.Relays())
@@ -55,15 +48,22 @@ class Player:
 
     def open(self, step):
         options, targets = dict(step["open"]), itertools.cycle(self.region.nodes)
-        nodes = {node.name: suite.address(node) for node in self.region.nodes}
+        nodes = {node.name: node.address for node in self.region.nodes}
         others = {"dead": self.region.free_address, "relay": lambda: self.relays.add(next(targets)),
                   "relay to n1": lambda: self.relays.add(self.region.nodes[0]),
-                  "healthy": lambda: suite.address(start_region(self.stack, "one").nodes[0])}
+                  "healthy": lambda: start_region(self.stack, "one", self.region.omit).nodes[0].address}
         options["nodes"] = [nodes.get(name) or others[name]() for name in options.get("nodes", nodes)]
         if "tls_ca" in options:
-            options["tls_ca"] = f"{self.region.folder}/{options['tls_ca']}.pem"
+            options["tls_ca"] = self.authority(options["tls_ca"])
+        if options.get("token") == "right":
+            options["token"] = self.region.nodes[0].token("check")
         mode = "asyncio-agent" if self.name == "python-asyncio" else "agent"
-        self.agent = self.stack.enter_context(suite.Adapter(CLIENTS[self.name], mode, options))
+        self.agent = self.stack.enter_context(suite.Adapter(CLIENTS[self.name], mode, self.access | options))
+
+    def authority(self, name):
+        if name == "node":
+            return suite.credentials.ca()
+        return suite.gateway.other_ca(self.stack.enter_context(tempfile.TemporaryDirectory()))
 
     def call(self, step):
         call = {name: step[name] for name in step.keys() - {"key", "expect", "times", "until", "takes_ms"}}
@@ -117,7 +117,7 @@ class Player:
         self.relays.set_fault(step["relay"])
 
     def refuse(self, step):
-        self.relays.refusal = step["refuse"]
+        self.relays.refuse(step["refuse"])
 
     def reset(self, step):
         self.region.nodes[0].ask("reset", attributes={step["reset"]: self.key}, limits=[step["reset"]])
@@ -151,16 +151,21 @@ class Scenarios(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.names = suite.chosen(CLIENTS)
-        cls.region = start_region(cls.enterClassContext(contextlib.ExitStack()), cls.REGION)
+        stack = cls.enterClassContext(contextlib.ExitStack())
+        cls.region_without = staticmethod(functools.cache(lambda omit: start_region(stack, cls.REGION, omit)))
 
     def play(self, steps):
-        everyone = playing = [Player(name, self.region) for name in self.names if not self.skips(name, steps)]
+        is_about_access = self.REGION == "secured"
+        self.region = self.region_without(relay.OMIT if has_relay(steps) and not is_about_access else ())
+        access = {} if is_about_access else suite.access(self.region.nodes[0])
+        everyone = playing = [Player(name, self.region, access) for name in self.names if not self.skips(name, steps)]
         try:
             for step in steps:
                 if step.keys() & {"kill", "start", "pause", "resume"}:
                     self.change_node(*next(iter(step.items())))
                 else:
                     playing = self.each(playing, lambda player, step=step: player.take(step))
+            self.each(playing, lambda player: player.relays.assert_struck())
         finally:
             self.each(everyone, lambda player: player.stack.close())
 

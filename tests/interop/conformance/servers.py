@@ -3,7 +3,6 @@ import collections
 import contextlib
 import http.client
 import json
-import pathlib
 import re
 import select
 import socket
@@ -130,10 +129,11 @@ class ForwardAuth(Http):
         host, port = node.api.split(":")
         super().__init__("forward-auth", host, int(port))
         self.reports = reports
+        self.token = [(b"X-Headroom-Token", node.token("check").encode())] if node.token() else []
 
     def send(self, request):
         line = [(b"X-Forwarded-Method", request.get("method", "GET").encode()),
-                (b"X-Forwarded-Uri", target_of(request))]
+                (b"X-Forwarded-Uri", target_of(request)), *self.token]
         response = self.exchange(request, b"GET", b"/v1/auth", line)
         if response.status != 200:
             return response
@@ -203,7 +203,10 @@ class Sites:
         self.stack, self.limits = stack, (suite.DATA / limits_file).read_text(encoding="utf-8")
         self.names = suite.chosen({"forward-auth": None, **CLIENTS, **FRAMEWORKS})
         # A node takes seconds to get ready, so all start now. Servers start when they are needed.
-        self.nodes = {key: self.start_node(*json.loads(key)) for key in set(map(node_key, groups))}
+        self.nodes = {key: self.new_node(*json.loads(key)) for key in set(map(node_key, groups))}
+        suite.cluster.start_all(list(self.nodes.values()))
+        for node in self.nodes.values():
+            stack.enter_context(suite.gateway.one_connection(node))
         self.sites = {}
 
     def of(self, group):
@@ -214,18 +217,18 @@ class Sites:
         site, has_reference = self.sites[key], "forward-auth" in self.names and group.get("only") != "middleware"
         return site, [site.reference] * has_reference + site.middleware
 
-    def start_node(self, api, counters):
-        node = suite.new_region(self.stack, self.limits, f"api: {json.dumps(api)}\n").nodes[0]
-        file = pathlib.Path(node.file)
-        file.write_text(re.sub("memory: .*", f"memory: {{counters: {counters}}}", file.read_text()))
-        return node.start()
+    def new_node(self, api, counters, has_relay):
+        omit = "tls.api", *(relay.OMIT if has_relay else ())  # ForwardAuth plays a recipe, and those have no TLS
+        node = suite.new_region(self.stack, self.limits, f"api: {json.dumps(api)}\n", omit=omit).nodes[0]
+        suite.gateway.edit(node, "memory: .*", f"memory: {{counters: {counters}}}")
+        return node
 
     def start_site(self, node, options):
         relays = self.stack.enter_context(relay.Relays())
         others = {"dead": node.cluster.free_address, "relay": lambda: relays.add(node)}
-        nodes = [others[name]() for name in options.get("nodes", ())] or [suite.address(node)]
+        nodes = [others[name]() for name in options.get("nodes", ())] or [node.address]
         names = [name for name in self.names if name != "forward-auth" and takes(name, options)]
-        middleware = start(self.stack, names, {**options, "nodes": nodes})
+        middleware = start(self.stack, names, {**suite.access(node), **options, "nodes": nodes})
         suite.cluster.until("the node is ready", lambda: suite.gateway.is_ready(node))
         return types.SimpleNamespace(node=node, middleware=middleware, relays=relays,
                                      reference=ForwardAuth(node, options.get("report")))
@@ -246,4 +249,4 @@ def node_key(group):
     api = {key: options[key] for key in API_KEYS if key in options}
     if "max_delay_ms" in options:
         api["max_delay"] = f"{options['max_delay_ms']}ms"
-    return json.dumps([api, group.get("counters", "20k")])
+    return json.dumps([api, group.get("counters", "20k"), "relay" in options.get("nodes", ())])

@@ -2,7 +2,6 @@
 import argparse
 import concurrent.futures
 import functools
-import hashlib
 import json
 import os
 import pathlib
@@ -18,8 +17,10 @@ import uuid
 INTEROP = pathlib.Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(INTEROP), str(INTEROP.parent / "system" / "region")]
 import cluster
+import credentials
 import gateway
 import programs
+import sources
 
 ROOT = INTEROP.parent.parent
 DATA = ROOT / "clients" / "conformance"
@@ -75,14 +76,15 @@ def at_once(function, items):
         return [pool.submit(function, item) for item in items]
 
 
-def address(node):
-    return f"{node.host}:{node.rpc_port}"
+def access(node):
+    """The options with which an application reaches the node."""
+    return {"token": node.token("check"), "tls_ca": credentials.ca()} if node.token() else {}
 
 
-def new_region(stack, limits, more="", size=1):
+def new_region(stack, limits, more="", size=1, **options):
     """A region that is not started yet, and ends with the ExitStack."""
     folder = stack.enter_context(tempfile.TemporaryDirectory())
-    return stack.enter_context(gateway.Region(BUILD, folder, limits, more, size=size))
+    return stack.enter_context(gateway.Region(BUILD, folder, limits, more, size=size, **options))
 
 
 def used(node, limit, attributes):
@@ -93,16 +95,6 @@ def used(node, limit, attributes):
         if not str(refusal).startswith(("UNAVAILABLE", "DEADLINE_EXCEEDED")):
             raise
         return None
-
-
-def digest(*folders):
-    total = hashlib.sha256()
-    for top in folders:
-        for folder, subfolders, files in os.walk(top):
-            subfolders[:] = sorted(set(subfolders) - {"node_modules", "__pycache__", "target"})
-            for file in sorted(files):
-                total.update(file.encode() + pathlib.Path(folder, file).read_bytes())
-    return total.hexdigest()
 
 
 @functools.cache
@@ -119,7 +111,9 @@ def adapter(client):
 
     if not shutil.which(TOOLS[client]):
         programs.skip(f"the {client} client needs {TOOLS[client]}; --only selects other clients")
-    return programs.fetched(BUILD, f"adapter-{client}", digest(source, ROOT / "clients" / client), build) / "adapter"
+    pins = [INTEROP / "python_client" / "requirements.txt"] if client == "python" else []
+    wanted = sources.digest(source, ROOT / "clients" / client, *pins)
+    return programs.fetched(BUILD, f"adapter-{client}", wanted, build) / "adapter"
 
 
 class Adapter:

@@ -43,7 +43,7 @@ class Answers(unittest.TestCase):
                         self.assertEqual({limit: suite.used(site.node, limit, attributes) for limit in step["used"]},
                                          step["used"])
                     elif "refuse" in step:
-                        site.relays.refusal = step["refuse"]
+                        site.relays.refuse(step["refuse"])
                     elif "spend" in step:
                         for limit, cost in step["spend"].items():
                             site.node.ask("check", attributes={"api_key": key, "host": scenario["host"]},
@@ -61,6 +61,7 @@ class Answers(unittest.TestCase):
                     else:
                         headers = [(step.get("key_in", "X-Api-Key"), key), *step.get("more_headers", ())]
                         self.send(server, {"host": scenario["host"], "headers": headers, **step})
+                site.relays.assert_struck()
 
     def test_a_second_instance_gives_back_no_turn_that_a_call_is_behind(self):
         site, chosen = self.sites.of(QUEUE)

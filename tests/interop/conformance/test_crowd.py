@@ -24,7 +24,8 @@ class Crowd(unittest.TestCase):
         self.names = suite.chosen({**servers.CLIENTS, "gevent": "python"})
 
     def test_no_spent_customer_is_served_while_one_node_of_three_hangs(self):
-        node, keys = scenarios.start_region(self.stack, "one").nodes[0], [suite.new_key() for _ in range(CUSTOMERS)]
+        node = scenarios.start_region(self.stack, "one", relay.OMIT).nodes[0]
+        keys = [suite.new_key() for _ in range(CUSTOMERS)]
         node.ask("check_many", requests=[{"attributes": {"turn": key}} for key in keys])
 
         def statuses(name):
@@ -33,14 +34,16 @@ class Crowd(unittest.TestCase):
                 options = {"nodes": [relays.add(node) for _ in range(3)], "timeout_ms": 12000, **OPTIONS}
                 server, = servers.start(stack, [name], options)
                 relays.set_fault("hang")
-                return collections.Counter(one.result() for one in suite.at_once(lambda key: status(server, key), keys))
+                answers = suite.at_once(lambda key: status(server, key), keys)
+                relays.assert_struck()
+                return collections.Counter(one.result() for one in answers)
 
         results = {name: one.result() for name, one in zip(self.names, suite.at_once(statuses, self.names))}
         self.assertEqual(results, {name: {429: CUSTOMERS} for name in self.names})
 
     def test_tls(self):
-        region = scenarios.start_region(self.stack, "secured")
-        options = {"nodes": [suite.address(region.nodes[0])], "token": "right", "tls_ca": f"{region.folder}/node.pem"}
+        node = scenarios.start_region(self.stack, "one").nodes[0]
+        options = {"nodes": [node.address], **suite.access(node)}
         for server in servers.start(self.stack, self.names, options | OPTIONS):
             key = suite.new_key()
             self.assertEqual([status(server, key) for _ in range(2)], [200, 429], server.name)

@@ -70,11 +70,22 @@ class Region(unittest.TestCase):
     def setUpClass(cls):
         stack = cls.enterClassContext(contextlib.ExitStack())
         names = suite.chosen({**servers.CLIENTS, STORE: "node"})
-        cls.region = suite.new_region(stack, LIMITS, size=3).start()
-        options = {**OPTIONS, "nodes": list(map(suite.address, cls.region.nodes))}
+        cls.region = suite.new_region(stack, LIMITS, size=3, deadline=suite.cluster.COUNTING_DEADLINE).start()
+        options = {**OPTIONS, **suite.access(cls.region.nodes[0]),
+                   "nodes": [node.address for node in cls.region.nodes]}
         cls.middleware = servers.start(stack, [name for name in names if name != STORE], options)
         cls.stores = servers.start(stack, [STORE] * 2 * (STORE in names),
                                    {**options, "limit": LIMIT, "window_ms": 20 * 86400000})
+
+    def use_deadline(self, deadline):
+        """The servers are slow to start, so the tests share them and their nodes."""
+        if self.region.deadline != deadline:
+            self.region.deadline = deadline
+            for node in self.region.nodes:
+                node.stop()
+                node.write()
+                node.start()
+                self.region.settle()
 
     @contextlib.contextmanager
     def load(self):
@@ -86,11 +97,13 @@ class Region(unittest.TestCase):
 
     def test_exactly_the_limit_passes(self):
         """At each server alone, and at all that share a counter."""
+        self.use_deadline(suite.cluster.COUNTING_DEADLINE)
         for chosen in filter(None, [*([server] for server in self.middleware), self.middleware, self.stores]):
             with self.subTest([server.name for server in chosen]):
                 self.assertEqual(flood(chosen, suite.new_key()), {200: LIMIT, 429: (2 * len(chosen) - 1) * LIMIT})
 
     def test_a_rolling_restart_gives_no_error_and_forgets_nothing(self):
+        self.use_deadline(suite.cluster.COUNTING_DEADLINE)
         spent = {server: suite.new_key() for server in self.middleware + self.stores}
         for server, key in spent.items():
             flood([server], key)
@@ -104,6 +117,7 @@ class Region(unittest.TestCase):
 
     def test_kill_9_gives_no_error(self):
         """Each node in turn, so that every client loses the one that it has chosen."""
+        self.use_deadline(None)
         with self.load() as load:
             for node in self.region.nodes:
                 node.kill()
