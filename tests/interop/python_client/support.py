@@ -14,17 +14,15 @@ import uuid
 
 import gateway
 import headroom
-from gateway import cluster
+from gateway import cluster, credentials
 
 BUILD = os.environ["HEADROOM_BUILD"]
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-PATIENT = {"timeout": 40, "fail": "raise"}  # for tests that are not about time
+ACCESS = {"tls": credentials.client_context(), "token": credentials.TOKENS["admin"]}
+EXAMPLES_LACK = "auth", "tls.rpc"  # as published, they send no token and speak cleartext
+PATIENT = {**ACCESS, "timeout": 40, "fail": "raise"}  # for tests that are not about time
 until = cluster.until
 logging.getLogger("headroom").addHandler(logging.NullHandler())
-
-
-def address(node):
-    return f"{node.host}:{node.rpc_port}"
 
 
 def new_key():
@@ -44,27 +42,23 @@ class NodeCase(unittest.TestCase):
     """The tests of a class share a node."""
     LIMITS = ""
     MORE = ""  # lines of the node file
+    OMIT = ()
 
     @classmethod
     def setUpClass(cls):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.region = cls.enterClassContext(gateway.Region(BUILD, cls.folder, cls.LIMITS, cls.MORE, size=1))
+        cls.region = cls.enterClassContext(gateway.Region(BUILD, cls.folder, cls.LIMITS, cls.MORE, size=1,
+                                                          omit=cls.OMIT))
         cls.node = cls.region.nodes[0]
-        cls.address = address(cls.node)
+        cls.address = cls.node.address
         cls.prepare()
-        cls.start_node()
+        cls.node.start()
+        until("the node is ready", lambda: gateway.is_ready(cls.node))
+        cls.enterClassContext(gateway.one_connection(cls.node))
 
     @classmethod
     def prepare(cls):
         """Before the node starts."""
-
-    @classmethod
-    def start_node(cls):
-        def is_ready():
-            with contextlib.suppress(ConnectionError):
-                return gateway.ask(cls.node.api, "/readyz").status == 200
-        cls.node.start()
-        until("the node is ready", is_ready)
 
     def remaining(self, limit, **attributes):
         """What is left before a request, by a connection that is not the client's."""
@@ -127,14 +121,15 @@ def with_both_clients(test):
 
 
 class LossyRelay:
-    """Passes connections on to a node. While `losses` is above 0, it cuts one instead of passing an answer back."""
+    """Passes connections on to a node. While `losses` is above 0, it cuts one instead of passing an answer back.
+    It takes a handshake for an answer too, so a test connects first."""
 
-    def __init__(self, node):
+    def __init__(self, node, host="127.0.0.1"):
         self.node, self.losses = node, 0
         self.passes_answers = threading.Event()  # Until it is set, they are held back.
         self.passes_answers.set()
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
+        self.listener = socket.create_server((host, 0))
+        self.address = f"{host}:{self.listener.getsockname()[1]}"
         threading.Thread(target=self.accept, daemon=True).start()
 
     def accept(self):

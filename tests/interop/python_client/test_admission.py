@@ -10,7 +10,8 @@ import unittest
 
 import headroom
 import regions
-from support import BUILD, PATIENT, ROOT, LossyRelay, NodeCase, address, cluster, new_key, until, with_both_clients
+from background import background
+from support import BUILD, PATIENT, ROOT, LossyRelay, NodeCase, cluster, new_key, until, with_both_clients
 
 DAY = 86400
 EXAMPLES = ROOT / "docs" / "examples"
@@ -33,10 +34,12 @@ class Waiting(NodeCase):
   - {name: never, key: never, rate: 0/s}
 """
 
-    def cancel_when(self, kind, condition, call, nodes=None, then=lambda: None):
-        """Cancels call(client) as soon as the condition holds, and closes the client."""
+    def cancel_when(self, kind, condition, call, nodes=None, first=lambda: None, then=lambda: None):
+        """Cancels call(client) as soon as the condition holds, and closes the client. It connects before `first`."""
         async def cancel():
             async with headroom.AsyncClient(nodes or self.address, **PATIENT) as client:
+                await client.check({})
+                first()
                 task = asyncio.ensure_future(call(client))
                 await asyncio.to_thread(until, "the call can be cancelled", condition)
                 task.cancel()
@@ -45,8 +48,10 @@ class Waiting(NodeCase):
             self.assertTrue(task.cancelled())
 
         def interrupt():
-            until("the call can be interrupted", condition)
-            signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+            try:
+                until("the call can be interrupted", condition)
+            finally:  # or the call would wait for days
+                signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
 
         def on_signal(*_):
             then()
@@ -56,9 +61,11 @@ class Waiting(NodeCase):
             asyncio.run(cancel())
             return
         self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, on_signal))
-        threading.Thread(target=interrupt).start()
         with headroom.Client(nodes or self.address, **PATIENT) as client:
-            self.assertRaises(KeyboardInterrupt, call, client)
+            client.check({})
+            first()
+            with background(interrupt):
+                self.assertRaises(KeyboardInterrupt, call, client)
 
     @with_both_clients
     def test_calls_are_spaced_by_a_bucket_and_by_a_window(self, connect):
@@ -127,10 +134,9 @@ class Waiting(NodeCase):
         for kind in "sync", "asyncio":
             for method, argument in ("wait", DAY), ("reserve", 1):
                 attributes = {name: new_key() for name in ("daily", "log", "slot")}
-                relay.passes_answers.clear()
                 self.cancel_when(kind, lambda attributes=attributes: used(self.node, **attributes)["slot"] == 1,
                                  lambda client, m=method, a=(attributes, argument): getattr(client, m)(*a),
-                                 relay.address, then=relay.passes_answers.set)
+                                 relay.address, first=relay.passes_answers.clear, then=relay.passes_answers.set)
                 self.assertEqual(used(self.node, **attributes), {"daily": 0, "log": 0, "slot": 0}, (kind, method))
 
 
@@ -152,8 +158,9 @@ class Reserving(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         folder = cls.enterClassContext(tempfile.TemporaryDirectory())
-        region = cls.enterClassContext(cluster.Cluster(BUILD, folder, cls.LIMITS, deadline="5s")).start()
-        cls.node, cls.address = region.nodes[0], [address(node) for node in region.nodes]
+        region = cls.enterClassContext(cluster.Cluster(BUILD, folder, cls.LIMITS, deadline=cluster.COUNTING_DEADLINE))
+        region.start()
+        cls.node, cls.address = region.nodes[0], [node.address for node in region.nodes]
 
     def assert_gateway(self, attributes, tokens, streams=0):
         self.assertEqual(used(self.node, **attributes),
@@ -261,6 +268,7 @@ class Reserving(unittest.TestCase):
                 with connect(relay.address).reserve(attributes, 500, cost_from="tokens") as reservation:
                     relay.losses = 1
                     self.assertTrue(reservation.settle(actual))
+                    self.assertEqual(relay.losses, 0)
                 self.assert_gateway(attributes, actual)
 
     @with_both_clients
@@ -311,9 +319,9 @@ class StrictCaps(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         folder = cls.enterClassContext(tempfile.TemporaryDirectory())
-        world = cls.enterClassContext(regions.World(BUILD, folder, cls.LIMITS, ("eu", "us"), size=1, deadline="5s"))
+        world = cls.enterClassContext(regions.World(BUILD, folder, cls.LIMITS, ("eu", "us"), size=1))
         cls.node = world.start().nodes("eu")[0]
-        cls.address = address(cls.node)
+        cls.address = cls.node.address
         until("the cap is open", lambda: cls.node.ask("check", attributes={"org": "first"})["allowed"])
 
     def left(self, attributes):

@@ -6,13 +6,13 @@ import contextlib
 import os
 import resource
 import sys
-import threading
 import time
 
 import fastapi
 import headroom
+from background import background
 from headroom.asgi import RateLimitMiddleware
-from support import NodeCase, new_key
+from support import ACCESS, NodeCase, new_key
 
 
 def compute(seconds):
@@ -41,7 +41,7 @@ class Busy(NodeCase):
                 time.sleep(seconds)
 
         async def check():
-            async with headroom.AsyncClient(self.address, timeout=timeout) as client:
+            async with headroom.AsyncClient(self.address, timeout=timeout, **ACCESS) as client:
                 blocker = asyncio.create_task(block())
                 decision = await client.check({"k": new_key()})
                 blocker.cancel()
@@ -53,16 +53,18 @@ class Busy(NodeCase):
         """Whenever the caller has sent something, another thread computes for so long before it may go on."""
         def after_a_send(_frame, event, function):
             if event == "c_return" and function.__name__ == "sendall":
-                thread = threading.Thread(target=compute, args=(seconds,))
-                thread.start()
-                thread.join()
+                with background(compute, seconds) as delay:
+                    delays.append(delay)
 
-        with headroom.Client(self.address, timeout=timeout) as client:
+        delays = []
+        with headroom.Client(self.address, timeout=timeout, **ACCESS) as client:
             sys.setprofile(after_a_send)
             try:
-                return client.check({"k": new_key()})
+                decision = client.check({"k": new_key()})
             finally:
                 sys.setprofile(None)
+        self.assertTrue(delays)
+        return decision
 
     def test_a_healthy_node_decides(self):
         for check in self.check_beside_a_task_that_blocks, self.check_beside_a_thread_that_blocks:
@@ -71,7 +73,7 @@ class Busy(NodeCase):
 
     def test_fastapi_admits_its_limit_of_5000_requests_at_once(self):
         app, statuses = fastapi.FastAPI(), collections.Counter()
-        app.add_middleware(RateLimitMiddleware, nodes=self.address)
+        app.add_middleware(RateLimitMiddleware, nodes=self.address, **ACCESS)
         scope = {"type": "http", "method": "GET", "path": "/", "query_string": b"", "headers": [(b"x-api-key", b"k")]}
 
         @app.get("/")
@@ -93,7 +95,7 @@ class Busy(NodeCase):
             with concurrent.futures.ThreadPoolExecutor(20) as pool, no_more_files():
                 return set(pool.map(lambda _: client.check({"k": new_key()}).failure, range(400)))
 
-        with headroom.Client(self.address, timeout=40) as client:
+        with headroom.Client(self.address, timeout=40, **ACCESS) as client:
             client.check({})
             self.assertEqual(failures(), {None})
             client.close()

@@ -5,13 +5,12 @@ import contextlib
 import hashlib
 import os
 import signal
-import ssl
-import subprocess
 import time
 import uuid
 
+import gateway
 import headroom
-from support import PATIENT, LossyRelay, NodeCase, new_key, until, with_both_clients
+from support import PATIENT, LossyRelay, NodeCase, cluster, credentials, new_key, until, with_both_clients
 
 LIMITS = """limits:
   - {name: ten, key: ten, rate: 1/d, burst: 10}
@@ -139,6 +138,7 @@ class Methods(NodeCase):
     def test_a_lost_answer_charges_once(self, connect):
         with contextlib.closing(LossyRelay(self.node)) as relay:
             client, key = connect(relay.address), {"ten": new_key()}
+            client.check({})
             for call, left in [(lambda: client.check(key), 9), (lambda: client.charge(key, cost=4), 5),
                                (lambda: client.refund(key, cost=2), 7),
                                (lambda: all(client.check_many([{"attributes": key}] * 2)), 5)]:
@@ -260,8 +260,7 @@ class FullPool(NodeCase):
 
     @classmethod
     def prepare(cls):
-        file = cls.folder / "n1.yaml"
-        file.write_text(file.read_text().replace("memory: {", "memory: {replies: 1k, "))
+        gateway.edit(cls.node, "memory: {", "memory: {replies: 1k, ")
 
     @with_both_clients
     def test_limits_hold_when_no_more_ids_fit(self, connect):
@@ -275,36 +274,27 @@ class FullPool(NodeCase):
 
 class Secured(NodeCase):
     LIMITS = LIMITS
-    MORE = "auth: {tokens_file: tokens}\ntls: {rpc: {certificate: server.pem, key: server.key}}\n"
 
     @classmethod
     def add_token(cls, token):
-        with open(cls.folder / "tokens", "a", encoding="ascii") as file:
+        with open(credentials.TOKENS_FILE, "a", encoding="ascii") as file:
             file.write(f"check {token} {hashlib.sha256(token.encode()).hexdigest()}\n")
-
-    @classmethod
-    def prepare(cls):
-        cls.add_token("right")
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                        "-subj", "/CN=headroom", "-addext", f"subjectAltName=IP:{cls.node.host}",
-                        "-keyout", "server.key", "-out", "server.pem"], cwd=cls.folder, check=True, capture_output=True)
-        cls.tls = ssl.create_default_context(cafile=cls.folder / "server.pem")
 
     @with_both_clients
     def test_tls_and_a_token(self, connect):
-        client, key = connect(tls=self.tls, token="right\n"), {"ten": new_key()}
+        client, key = connect(token=self.node.token("check") + "\n"), {"ten": new_key()}
         self.assertEqual([client.check(key).limits[0].remaining for _ in range(2)], [9, 8])
         self.assertRaisesRegex(headroom.Unauthorized, "PERMISSION_DENIED", client.call, "status")
 
     @with_both_clients
     def test_a_certificate_is_verified(self, connect):
         self.assertRaisesRegex(headroom.Unavailable, "CERTIFICATE_VERIFY_FAILED", connect(tls=True).check, {"a": 1})
-        with contextlib.closing(LossyRelay(self.node)) as relay:
-            self.assertRaisesRegex(headroom.Unavailable, "mismatch", connect(relay.address, tls=self.tls).check, {})
+        with contextlib.closing(LossyRelay(self.node, cluster.own_host())) as relay:
+            self.assertRaisesRegex(headroom.Unavailable, "mismatch", connect(relay.address).check, {})
 
     @with_both_clients
     def test_cleartext_does_not_fail_open(self, connect):
-        self.assertRaisesRegex(headroom.Unauthorized, "TLS", connect(token="right", fail="open").check, {"a": 1})
+        self.assertRaisesRegex(headroom.Unauthorized, "TLS", connect(tls=False, fail="open").check, {"a": 1})
 
     @with_both_clients
     def test_a_token_is_refused_until_the_node_knows_it(self, connect):
@@ -313,7 +303,7 @@ class Secured(NodeCase):
                 return client.check({"ten": token})
 
         token = new_key()
-        client = connect(tls=self.tls, token=token, fail="open")
+        client = connect(token=token, fail="open")
         self.assertFalse(is_accepted())
         self.add_token(token)
         self.node.process.send_signal(signal.SIGHUP)

@@ -2,9 +2,7 @@
 import asyncio
 import collections
 import contextlib
-import http.client
 import ipaddress
-import re
 import tempfile
 import time
 import unittest
@@ -13,12 +11,13 @@ import uuid
 
 import headroom
 import msgpack
+import scrape
 from headroom import _methods
 from headroom._denials import Denials
 from headroom._failover import Exchange
 from headroom._placement import _hash, _partition
 from headroom._wire import Address
-from support import BUILD, KINDS, PATIENT, ROOT, NodeCase, address, cluster, new_key, until, with_both_clients
+from support import ACCESS, BUILD, KINDS, PATIENT, ROOT, NodeCase, cluster, new_key, until, with_both_clients
 from test_core import CHECK, CLOSED, OK, REFUSED, SILENT, Script
 
 A, B, C = map(Address.parse, "abc")
@@ -43,12 +42,9 @@ SHAPES = {
 }
 
 
-def requests_of(node, method, token="none"):
+def requests_of(node, method):
     """How many such calls the node has had from clients."""
-    with contextlib.closing(http.client.HTTPConnection(node.host, node.http_port, timeout=30)) as connection:
-        connection.request("GET", "/metrics", headers={"Authorization": f"Bearer {token}"})
-        page = connection.getresponse().read().decode()
-    return sum(map(int, re.findall(rf'^headroom_requests_total{{method="{method}"}} (\d+)$', page, re.MULTILINE)))
+    return sum(count for _, count in scrape.Samples([node]).find("requests_total", method=method))
 
 
 class Rules(unittest.TestCase):
@@ -145,18 +141,16 @@ class Rules(unittest.TestCase):
         self.assertIsInstance(next(_methods.check(core, {"k": "v"})), Exchange)
 
 
-class Region(unittest.TestCase):
+class RegionCase(unittest.TestCase):
+    DEADLINE = None
+
     @classmethod
     def setUpClass(cls):
         folder = cls.enterClassContext(tempfile.TemporaryDirectory())
-        cls.region = cls.enterClassContext(cluster.Cluster(BUILD, folder, LIMITS, deadline="2s"))
-        for node in cls.region.nodes:
-            node.write(http=True)
-            node.start()
-        cls.region.settle()
+        cls.region = cls.enterClassContext(cluster.Cluster(BUILD, folder, LIMITS, deadline=cls.DEADLINE)).start()
 
     def clients(self, nodes=None, **options):
-        nodes = nodes or list(map(address, self.region.nodes))
+        nodes = nodes or [node.address for node in self.region.nodes]
         return [self.enterContext(contextlib.closing(kind(nodes, **PATIENT | options))) for kind in KINDS.values()]
 
     def asked(self, method="check"):
@@ -171,6 +165,10 @@ class Region(unittest.TestCase):
     def learn(self, client):
         until("the client knows the owners", lambda: self.goes_to_owners(lambda: client.check({"once": new_key()})))
 
+
+class Region(RegionCase):
+    DEADLINE = cluster.COUNTING_DEADLINE
+
     def test_new_keys_go_to_their_owners(self):
         for client in self.clients():
             for name, shape in SHAPES.items():
@@ -181,7 +179,7 @@ class Region(unittest.TestCase):
                   lambda c=client: self.goes_to_owners(lambda: c.throttle(new_key(), "1/d"), "throttle"))
 
     def test_one_address_or_the_option_keeps_a_client_at_one_node(self):
-        for options in ({"nodes": address(self.region.nodes[0])}, {"direct": False}):
+        for options in ({"nodes": self.region.nodes[0].address}, {"direct": False}):
             for client in self.clients(**options):
                 checks, questions = self.asked(), self.asked("placement")
                 self.assertEqual(len({client.check({"once": new_key()}).node for _ in range(100)}), 3)
@@ -190,7 +188,7 @@ class Region(unittest.TestCase):
 
     def test_a_node_that_is_not_listed_is_not_dialled(self):
         *listed, unlisted = self.region.nodes
-        for client in self.clients(list(map(address, listed))):
+        for client in self.clients([node.address for node in listed]):
             before = self.asked()[unlisted.name]
             self.assertIn(unlisted.name, {client.check({"once": new_key()}).node for _ in range(200)})
             self.assertEqual(self.asked()[unlisted.name], before)
@@ -209,6 +207,8 @@ class Region(unittest.TestCase):
             self.assertEqual({decision.limits[0].remaining for decision in decisions}, {997})
             self.learn(client)
 
+
+class PausedOwner(RegionCase):
     def test_a_paused_owner_gets_one_request_and_none_is_charged_twice(self):
         for client in self.clients():
             self.learn(client)
@@ -235,15 +235,6 @@ limits:
   - {name: shadow, key: shadow, rate: 1/d, mode: shadow}
   - {name: slots, key: slots, algorithm: concurrency, slots: 1, ttl: 1h}
 """
-
-    @classmethod
-    def prepare(cls):
-        cls.node.write(http=True)
-
-    @classmethod
-    def start_node(cls):
-        cls.node.start()
-        cls.region.settle()
 
     def remember(self, client, attributes):
         until("a denial is remembered", lambda: client.check(attributes).remembered)
@@ -311,7 +302,7 @@ limits:
             time.sleep(2.1)  # noqa: ASYNC251
 
         async def run():
-            async with headroom.AsyncClient(self.address, fail="raise") as client:
+            async with headroom.AsyncClient(self.address, fail="raise", **ACCESS) as client:
                 await client.call("status")
                 *decisions, _ = await asyncio.gather(*(client.check({"plain": new_key()}) for _ in range(3)), stall())
                 self.assertTrue(all(decisions))

@@ -8,19 +8,16 @@ import itertools
 import os
 import pathlib
 import socket
-import ssl
-import subprocess
 import tempfile
 import threading
 import time
 import unittest
 
-import gateway
 import headroom
 import msgpack
 from headroom._siphash import siphash_first_half
 from headroom.asgi import RateLimitMiddleware
-from support import BUILD, KINDS, PATIENT, LossyRelay, address, cluster, new_key, until
+from support import BUILD, KINDS, PATIENT, LossyRelay, cluster, credentials, new_key, until
 from test_direct import requests_of
 from test_middleware import plain_app, scope_of
 
@@ -64,23 +61,15 @@ class Balancer(LossyRelay):
 
 
 class RegionCase(unittest.TestCase):
-    OPTIONS = {}
-
     @classmethod
     def setUpClass(cls):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.region = cls.enterClassContext(cluster.Cluster(BUILD, str(cls.folder), LIMITS, deadline="2s"))
-        cls.nodes, cls.addresses = cls.region.nodes, list(map(address, cls.region.nodes))
-        for node in cls.nodes:
-            node.write(http=True)
-        cls.start()
+        cls.region = cls.enterClassContext(cluster.Cluster(BUILD, str(cls.folder), LIMITS,
+                                                           deadline=cluster.COUNTING_DEADLINE)).start()
+        cls.nodes, cls.addresses = cls.region.nodes, [node.address for node in cls.region.nodes]
 
-    @classmethod
-    def start(cls):
-        cls.region.start()
-
-    def clients(self, nodes=None):
-        return [self.enterContext(contextlib.closing(kind(nodes or self.addresses, **PATIENT, **self.OPTIONS)))
+    def clients(self, nodes=None, **options):
+        return [self.enterContext(contextlib.closing(kind(nodes or self.addresses, **PATIENT | options)))
                 for kind in KINDS.values()]
 
     def asked(self):
@@ -94,36 +83,18 @@ class RegionCase(unittest.TestCase):
         until("checks go to their owners", goes_to_owners)
 
 
-class Secured(RegionCase):
-    @classmethod
-    def start(cls):
-        (cls.folder / "tokens").write_text("".join(
-            f"{role} {role} {hashlib.sha256(role.encode()).hexdigest()}\n" for role in ("check", "read")))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                        "-subj", "/CN=headroom", "-addext", f"subjectAltName=IP:{cls.region.host}",
-                        "-keyout", "server.key", "-out", "server.pem"], cwd=cls.folder, check=True, capture_output=True)
-        for node in cls.nodes:
-            with open(node.file, "a", encoding="utf-8") as file:
-                file.write("auth: {tokens_file: tokens}\ntls: {rpc: {certificate: server.pem, key: server.key}}\n")
-            node.start()
-        until("the nodes are ready", lambda: all(
-            gateway.ask(f"{node.host}:{node.http_port}", "/readyz").status == 200 for node in cls.nodes))
-        cls.OPTIONS = {"tls": ssl.create_default_context(cafile=cls.folder / "server.pem"), "token": "check"}
-
-    def asked(self):
-        return collections.Counter({node.name: requests_of(node, "check", token="read") for node in self.nodes})
-
-    def call(self, method, token):
-        with headroom.Client(self.addresses, **PATIENT, **self.OPTIONS | {"token": token}) as client:
+class Roles(RegionCase):
+    def call(self, method, role):
+        with headroom.Client(self.addresses, **PATIENT | {"token": credentials.TOKENS.get(role)}) as client:
             return client.call(method)
 
     def test_checks_go_to_their_owners(self):
-        for client in self.clients():
+        for client in self.clients(token=credentials.TOKENS["check"]):
             self.learn(lambda key, client=client: client.check({"api_key": key}))
 
     def test_placement_needs_the_role_and_shows_no_value_of_a_condition(self):
-        for token in None, "read":
-            self.assertRaises(headroom.Unauthorized, self.call, "placement", token)
+        for role in None, "read":
+            self.assertRaises(headroom.Unauthorized, self.call, "placement", role)
         placement = self.call("placement", "check")
         self.assertIn("api_key", placement["routes"][0]["when"])
         self.assertNotIn(SECRET_KEY.encode(), msgpack.packb(placement))
@@ -138,7 +109,7 @@ class Secured(RegionCase):
         self.assertEqual({siphash_first_half(root, name) for name in (b"counter", b"lease")} & set(halves), set())
 
 
-class Plain(RegionCase):
+class Features(RegionCase):
     def spend(self, client, key):
         self.assertEqual([client.check({"api_key": key}).allowed for _ in range(5)], [True] * 3 + [False] * 2)
 
@@ -155,8 +126,8 @@ class Plain(RegionCase):
 
     def test_a_client_stays_in_one_cluster(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())
-        other = self.enterContext(cluster.Cluster(BUILD, folder, LIMITS, size=1, deadline="2s")).start().nodes[0]
-        for client in self.clients([address(other), *self.addresses]):
+        other = self.enterContext(cluster.Cluster(BUILD, folder, LIMITS, size=1)).start().nodes[0]
+        for client in self.clients([other.address, *self.addresses]):
             core = getattr(client, "client", client)._core
             core._first = core._current = core.nodes[1]
             self.learn(lambda key, client=client: client.check({"api_key": key}))

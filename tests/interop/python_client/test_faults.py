@@ -7,7 +7,7 @@ import tempfile
 import threading
 import unittest
 
-from support import BUILD, KINDS, address, cluster, new_key, until
+from support import ACCESS, BUILD, KINDS, cluster, new_key, until
 
 BURST = 1000
 LIMITS = f"limits: [{{name: spent, key: key, rate: 1/d, burst: {BURST}}}]\n"
@@ -62,14 +62,14 @@ class Faults(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         folder = cls.enterClassContext(tempfile.TemporaryDirectory())
-        cls.region = cls.enterClassContext(cluster.Cluster(BUILD, folder, LIMITS, deadline="100ms")).start()
+        cls.region = cls.enterClassContext(cluster.Cluster(BUILD, folder, LIMITS)).start()
 
     def clients_at(self, node, **options):
         """One of each kind that knows all nodes, and happens to begin with this one."""
         clients = []
         for kind in KINDS.values():
             while True:
-                client = kind([address(one) for one in self.region.nodes], **options)
+                client = kind([one.address for one in self.region.nodes], **ACCESS, **options)
                 if client.call("status")["node"] == node.name:
                     break
                 client.close()

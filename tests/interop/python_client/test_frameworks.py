@@ -37,7 +37,7 @@ from opentelemetry.metrics import NoOpMeter
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
-from support import PATIENT, ROOT, NodeCase, block, new_key
+from support import ACCESS, EXAMPLES_LACK, PATIENT, ROOT, NodeCase, block, new_key
 from werkzeug.exceptions import HTTPException
 
 GUIDE = "docs/guides/clients.md"
@@ -107,26 +107,6 @@ class NextFlask(flask.Flask):
 class Flask(Case):
     def get(self, app, target):
         return app.test_client().get(target, headers={"X-Api-Key": self.key})
-
-    def test_the_example_reads_the_form_and_leaves_it(self):
-        client = self.example("headroom.flask")["app"].test_client()
-        responses = [client.post("/login", data={"email": self.key}) for _ in range(3)]
-        self.assertEqual([one.status_code for one in responses], [200, 200, 429])
-        self.assertEqual((responses[0].text, responses[2].json["decided_by"]), (f"welcome, {self.key}", "users"))
-
-    def test_the_guide_s_limit_before_authentication(self):
-        app = flask.Flask(__name__)
-        self.example("per-address", GUIDE, app=app)
-        app.get("/<plan>")(lambda plan: "ok")
-
-        @app.before_request
-        def authenticate():
-            flask.g.customer = flask.g.plan = flask.request.view_args["plan"].removeprefix("nobody") or flask.abort(401)
-
-        client = app.test_client()
-        client.environ_base["REMOTE_ADDR"] = "192.0.2.1"
-        for plan, statuses in ("free", [200, 200, 429]), ("pro", [200] * 50 + [429]), ("nobody", [401] * 46 + [429]):
-            self.assertEqual([client.get(f"/{plan}").status_code for _ in statuses], statuses)
 
     def test_blueprints_classes_and_async_views_in_a_factory(self):
         limiter, app = headroom.flask.Limiter(), flask.Flask(__name__)
@@ -282,6 +262,7 @@ class Django(Case):
         """For the sync and the async test client, each with a user of its own."""
         from django.contrib.auth.models import User
         names = self.example("headroom.django")
+        names["HEADROOM"] |= ACCESS
         urlpatterns.append(path("export", names["export"]))
         with django.test.override_settings(**{name: names[name] for name in ("MIDDLEWARE", "HEADROOM")} | settings):
             for client in django.test.Client(), django.test.AsyncClient():
@@ -385,7 +366,7 @@ class Django(Case):
         self.assertEqual([event.decision.limits[-1].name for event in self.events], ["streams"] * 2)
 
 
-class FastApi(Case):
+class AsgiCase(Case):
     def messages(self, app, target, method="GET", headers=()):
         async def note(message):
             messages.append(message)
@@ -399,6 +380,38 @@ class FastApi(Case):
     def send(self, *arguments, **options):
         return self.messages(*arguments, **options)[0]["status"]
 
+
+class Examples(AsgiCase):
+    OMIT = EXAMPLES_LACK
+
+    def test_the_flask_example_reads_the_form_and_leaves_it(self):
+        client = self.example("headroom.flask")["app"].test_client()
+        responses = [client.post("/login", data={"email": self.key}) for _ in range(3)]
+        self.assertEqual([one.status_code for one in responses], [200, 200, 429])
+        self.assertEqual((responses[0].text, responses[2].json["decided_by"]), (f"welcome, {self.key}", "users"))
+
+    def test_the_guide_s_limit_before_authentication(self):
+        app = flask.Flask(__name__)
+        self.example("per-address", GUIDE, app=app)
+        app.get("/<plan>")(lambda plan: "ok")
+
+        @app.before_request
+        def authenticate():
+            flask.g.customer = flask.g.plan = flask.request.view_args["plan"].removeprefix("nobody") or flask.abort(401)
+
+        client = app.test_client()
+        client.environ_base["REMOTE_ADDR"] = "192.0.2.1"
+        for plan, statuses in ("free", [200, 200, 429]), ("pro", [200] * 50 + [429]), ("nobody", [401] * 46 + [429]):
+            self.assertEqual([client.get(f"/{plan}").status_code for _ in statuses], statuses)
+
+    def test_the_fastapi_example_depends_on_authentication(self):
+        app, token = self.example("headroom.fastapi")["app"], [(b"authorization", f"Bearer {self.key}".encode())]
+        self.assertEqual([self.send(app, "/export", "POST", headers) for headers in (token, token, token, ())],
+                         [200, 200, 429, 401])
+        self.assertEqual(self.remaining("units", api_key=self.key), 979)
+
+
+class FastApi(AsgiCase):
     def refusing_app(self, handlers):
         """Refuses in the middleware, in a dependency, and in place of authentication's answer."""
         limiter = headroom.fastapi.Limiter(cost=1000, limits=["units"], **self.options)
@@ -478,12 +491,6 @@ class FastApi(Case):
         self.assertEqual((len(logs.output), self.remaining("units", api_key=self.key)), (2, 974))
         self.assertRegex(logs.output[0], r"/late authenticates after its check.*Depends\(limiter.limit\(\)\)")
         self.assertRegex(logs.output[1], "cannot see a declaration of the route /hidden")
-
-    def test_the_example_depends_on_authentication(self):
-        app, token = self.example("headroom.fastapi")["app"], [(b"authorization", f"Bearer {self.key}".encode())]
-        self.assertEqual([self.send(app, "/export", "POST", headers) for headers in (token, token, token, ())],
-                         [200, 200, 429, 401])
-        self.assertEqual(self.remaining("units", api_key=self.key), 979)
 
     def test_a_request_that_authentication_refuses_is_checked_although_identify_needs_its_user(self):
         limiter = headroom.fastapi.Limiter(identify=lambda request: {"user": request.state.user}, **self.options)

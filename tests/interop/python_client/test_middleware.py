@@ -8,7 +8,6 @@ import json
 import os
 import pathlib
 import re
-import socket
 import subprocess
 import sys
 import time
@@ -20,7 +19,7 @@ import websockets.exceptions
 import websockets.sync.client
 from headroom.asgi import RateLimitMiddleware
 from starlette.middleware.base import BaseHTTPMiddleware
-from support import PATIENT, ROOT, NodeCase, cluster, new_key, until
+from support import ACCESS, EXAMPLES_LACK, PATIENT, ROOT, NodeCase, cluster, new_key, until
 
 EXAMPLES = ROOT / "clients" / "python" / "examples"
 
@@ -58,19 +57,6 @@ class MiddlewareCase(NodeCase):
         headers = {name.decode(): value.decode() for name, value in messages[0].get("headers", ())} if messages else {}
         return gateway.Response(messages[0].get("status") if messages else None, headers,
                                 b"".join(message.get("body", b"") for message in messages))
-
-    def forward_auth(self, scope):
-        """What a gateway at the scope's peer address would get."""
-        target = scope["raw_path"] + (b"?" + scope["query_string"] if "query_string" in scope else b"")
-        lines = [b"X-Forwarded-Uri: " + target, b"X-Forwarded-Method: " + scope["method"].encode(),
-                 *(name + b": " + value for name, value in scope["headers"])]
-        host, port = self.node.api.split(":")
-        with socket.create_connection((host, port), cluster.ANSWER_S_MAX, (scope["client"][0], 0)) as connection:
-            connection.sendall(b"\r\n".join([b"GET /v1/auth HTTP/1.1", *lines, b"", b""]))
-            with http.client.HTTPResponse(connection) as response:
-                response.begin()
-                return gateway.Response(response.status, {name.lower(): value for name, value in response.getheaders()},
-                                        response.read())
 
 
 class Behaviour(MiddlewareCase):
@@ -229,25 +215,26 @@ class Full(MiddlewareCase):
 
     @classmethod
     def prepare(cls):
-        file = cls.folder / "n1.yaml"
-        file.write_text(re.sub("memory: .*", "memory: {counters: 1000}", file.read_text()))
+        gateway.edit(cls.node, "memory: .*", "memory: {counters: 1000}")
 
     def test_new_keys_are_denied_and_known_ones_served(self):
         known, new = (scope_of([("Host", b"h"), ("X-Api-Key", key)]) for key in (b"known", b"new"))
         self.call(self.wrap(), known)
-        with headroom.Client(self.address, timeout=40) as client:
+        with headroom.Client(self.address, timeout=40, **ACCESS) as client:
             for batch in range(4):
                 flood = client.check_many({"attributes": {"api_key": f"{batch}-{n}"}} for n in range(1000))
         self.assertEqual({(one.allowed, one.reason, one.failure) for one in flood}, {(False, "full", None)})
+        theirs = self.node.fetch("/v1/auth", headers={"X-Api-Key": "new"}, door="api")
         for fail in "open", "closed", "raise":
             ours = self.call(self.wrap(fail=fail), new)
             self.assertEqual((ours.status, ours.headers["retry-after"], ours.body),
-                             (429, "5", self.forward_auth(new).body))
+                             (429, "5", theirs.text.encode()))
             self.assertEqual(self.call(self.wrap(fail=fail), known).status, 200)
 
 
 class Example(NodeCase):
     LIMITS = (EXAMPLES / "limits.yaml").read_text()
+    OMIT = EXAMPLES_LACK
 
     @classmethod
     def setUpClass(cls):

@@ -9,7 +9,7 @@ import unittest.mock
 import headroom
 from support import PATIENT, LossyRelay, NodeCase, new_key, with_both_clients
 
-NAME = "nodes.test"
+NAME = "headroom.internal"  # in the node's certificate
 
 
 class Names(NodeCase):
@@ -38,6 +38,7 @@ class Names(NodeCase):
         for self.dns, remaining in ("up", 4), ("down", 3), ("slow", 2), ("slow", 1), ("slow", 0):
             self.relay.losses = int(self.dns != "up")
             self.assertEqual(client.check(attributes).limits[0].remaining, remaining)
+            self.assertEqual(self.relay.losses, 0)
         self.assertLessEqual(self.lookups, 3)  # Connections share a lookup that hangs.
 
     @with_both_clients
@@ -64,6 +65,7 @@ class Names(NodeCase):
             loop.run_in_executor(None, is_done.wait)
             try:
                 async with headroom.AsyncClient(nodes, **PATIENT) as client:
+                    await client.check({})
                     self.relay.losses = 1
                     return await client.check({"k": new_key()})
             finally:
@@ -71,3 +73,4 @@ class Names(NodeCase):
 
         for nodes in self.relay.address, self.by_name:
             self.assertEqual(asyncio.run(check(nodes)).limits[0].remaining, 4)
+            self.assertEqual(self.relay.losses, 0)

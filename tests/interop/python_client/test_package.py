@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import sys
 
-from support import BUILD, ROOT, NodeCase, code_of
+from support import BUILD, EXAMPLES_LACK, ROOT, NodeCase, code_of
 
 INSTALLS = os.environ["HEADROOM_INSTALLS"].split(os.pathsep)  # from a wheel, and from a git URL
 OLD_PICKLE = (b"\x80\x04\x95k\x00\x00\x00\x00\x00\x00\x00\x8c\x12headroom._decision\x94\x8c\x08Decision\x93)"
@@ -17,6 +17,7 @@ OLD_PICKLE = (b"\x80\x04\x95k\x00\x00\x00\x00\x00\x00\x00\x8c\x12headroom._decis
 
 class Package(NodeCase):
     LIMITS = (ROOT / "docs/examples/llm-gateway/limits.yaml").read_text().replace("100k/day", "100k/year")
+    OMIT = EXAMPLES_LACK
 
     def run_python(self, install, code):
         return subprocess.run([sys.executable, "-B", "-c", code], cwd=self.folder,

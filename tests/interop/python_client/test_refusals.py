@@ -24,7 +24,7 @@ import starlette.responses
 import werkzeug.test
 from django.urls import path
 from rest_framework.decorators import api_view
-from support import BUILD, PATIENT, LossyRelay, address, cluster, new_key, until
+from support import BUILD, PATIENT, LossyRelay, cluster, new_key, until
 
 LIMITS = """limits:
   - {name: credits, key: api_key, quota: 1/year}
@@ -219,7 +219,7 @@ class Flask(Shared, Case):
         cluster.start_all([region.nodes[0] for region in world.regions.values()])
         for region in world.regions.values():
             region.settle()
-        app, statuses = self.app_of_the_guide(address(world.regions["eu"].nodes[0])), []
+        app, statuses = self.app_of_the_guide(world.regions["eu"].nodes[0].address), []
         until("a request is served", lambda: ask() == 200)
         self.assertEqual(set(statuses), {429, 200})
         until("payment is asked for", lambda: ask() == 402)
