@@ -8,7 +8,9 @@ import types
 import unittest
 
 SYSTEM = pathlib.Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(SYSTEM / "region"), str(SYSTEM / "cli")]
+sys.path[:0] = [str(SYSTEM / "region"), str(SYSTEM / "cli"), str(SYSTEM.parent / "lib" / "py")]
+import credentials
+
 BUILD = os.path.abspath(sys.argv.pop(1))
 PROGRAMS = f"{BUILD}/tests/system/client"
 
@@ -22,10 +24,6 @@ BURST = 10000000
 def bucket(name, key):
     """A limit that regains nothing during a test."""
     return f"{{name: {name}, key: {key}, rate: 1/d, burst: {BURST}}}"
-
-
-def address(node):
-    return f"{node.host}:{node.rpc_port}"
 
 
 class Case(unittest.TestCase):
@@ -52,6 +50,12 @@ class Case(unittest.TestCase):
         self.addCleanup(close)
         call.process = process
         return call
+
+    def client_of(self, *nodes, role="check", first=(), **options):
+        """A client of real nodes, with what they ask for. first: addresses before theirs."""
+        access = {"token": nodes[0].token(role), "tls_ca": nodes[0].tls_context("rpc") and credentials.ca()}
+        return self.client(*first, *(node.address for node in nodes),
+                           **{name: value for name, value in access.items() if value} | options)
 
     def assert_has(self, outcome, **expected):
         self.assertEqual({key: getattr(outcome, key, None) for key in expected}, expected, outcome)

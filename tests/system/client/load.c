@@ -1,6 +1,6 @@
-/* client_load NODES: an application under load, on the library's default settings. Its threads make every typed call
- * as fast as they can. It prints its counts as JSON for each line of its input, and once more when the input has ended
- * and the threads have stopped. */
+/* client_load NODES [TOKEN CA_FILE]: an application under load, on the library's default settings. Its threads make
+ * every typed call as fast as they can. It prints its counts as JSON for each line of its input, and once more when the
+ * input has ended and the threads have stopped. */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -10,7 +10,7 @@
 #define THREADS 6
 #define KEYS 16
 
-static const char *nodes;
+static struct headroom_options options = {.size = sizeof(options)};
 static atomic_bool must_stop;
 static atomic_ulong rounds, errors, fallbacks, admitted, charged;
 
@@ -45,6 +45,8 @@ static void run_round(struct headroom *client, const char *key)
     if (decision->failure != HEADROOM_OK) {
         fallbacks++;
         (void)fprintf(stderr, "fallback: %s\n", headroom_error(client));
+    } else if (!decision->allowed) {
+        (void)fprintf(stderr, "denied: degraded=%d\n", decision->degraded);
     }
     (void)succeeds(client, headroom_report(client, &request, 200), "report");
     attribute.name = "charged";
@@ -57,7 +59,6 @@ static void run_round(struct headroom *client, const char *key)
 
 static void *run_thread(void *unused)
 {
-    const struct headroom_options options = {.size = sizeof(options), .nodes = nodes};
     struct headroom *client;
     enum headroom_status status = headroom_open(&options, &client);
     while (succeeds(client, status, "open") && !must_stop) {
@@ -81,10 +82,14 @@ int main(int argc, char **argv)
 {
     pthread_t threads[THREADS];
     char line[16];
-    if (argc != 2) {
+    if (argc != 2 && argc != 4) {
         return 2;
     }
-    nodes = argv[1];
+    options.nodes = argv[1];
+    if (argc == 4) {
+        options.token = argv[2];
+        options.tls_ca = argv[3];
+    }
     for (int i = 0; i < THREADS; i++) {
         if (pthread_create(&threads[i], NULL, run_thread, NULL) != 0) {
             return 1;

@@ -5,6 +5,7 @@ import unittest
 
 import application as app
 import cluster
+import credentials
 
 LIMITS = (f"limits: [{app.bucket('checked', 'checked')}, {app.bucket('charged', 'charged')}, "
           f"{app.bucket('refunded', 'job')}, {{name: jobs, key: job, slots: 1000}}]")
@@ -14,7 +15,8 @@ LEASE_TTL_S = 60  # the default
 
 class Load:
     def __init__(self, nodes):
-        self.process = subprocess.Popen([f"{app.PROGRAMS}/client_load", ",".join(map(app.address, nodes))],
+        self.process = subprocess.Popen([f"{app.PROGRAMS}/client_load", ",".join(node.address for node in nodes),
+                                         nodes[0].token("check"), credentials.ca()],
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def rounds(self):
@@ -32,7 +34,7 @@ class Load:
 
 
 class Faults(app.Case):
-    def start(self, deadline="100ms"):
+    def start(self, deadline=None):
         self.region = self.enterContext(cluster.Cluster(app.BUILD, self.folder, LIMITS, deadline=deadline)).start()
         return self.region.nodes
 
@@ -61,15 +63,16 @@ class Faults(app.Case):
             fault()
             load.run_on()
         counts = load.stop()
-        excess = {name: self.spent(name, [f"k{i}" for i in range(counts["keys"])]) - counts[name]
-                  for name in ("checked", "charged")}
+        spent = {name: self.spent(name, [f"k{i}" for i in range(counts["keys"])]) for name in ("checked", "charged")}
+        self.assertGreater(min(spent.values()), 0)
+        excess = {name: units - counts[name] for name, units in spent.items()}
         print(self.id(), counts, "excess", excess)
         self.assertEqual((counts["errors"], counts["fallbacks"]), (0, 0))
         self.assertEqual(counts["checked"], counts["rounds"])
         return counts, excess
 
     def test_a_rolling_restart(self):
-        nodes = self.start(deadline="1s")  # a busy machine must not look like a silent owner
+        nodes = self.start(deadline=cluster.COUNTING_DEADLINE)
         steps = [step for node in nodes for step in (node.stop, node.start, self.region.settle)]
         _, excess = self.under_load(*steps)
         self.assertLessEqual(max(excess.values()), 0)

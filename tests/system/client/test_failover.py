@@ -1,13 +1,15 @@
-"""What libheadroom sends, and returns, when servers misbehave."""
+"""What libheadroom sends, and returns, when servers misbehave. The servers read the wire, so it is cleartext."""
 import signal
 import socket
 import subprocess
 import threading
+import time
 import unittest
 
 import application as app
 import cluster
 import fake_node
+from background import background
 
 ALLOWED = {"allowed": True}
 ANSWERS = {"check": ALLOWED, "charge": {"charged": True}, "refund": {"refunded": True}, "release": {"released": True},
@@ -52,12 +54,19 @@ class Failover(app.Case):
         """The application is stopped for longer than its timeout, between logging in and asking."""
         def stall(_params):
             call.process.send_signal(signal.SIGSTOP)
-            threading.Timer(1.2, call.process.send_signal, [signal.SIGCONT]).start()
+            is_stopped.set()
             return {"name": "app", "role": "check"}
 
+        def resume():
+            self.assertTrue(is_stopped.wait(cluster.ANSWER_S_MAX), "the application has not logged in")
+            time.sleep(1.2)
+            call.process.send_signal(signal.SIGCONT)
+
+        is_stopped = threading.Event()
         node = self.node({"auth": stall, "check": {"allowed": False}})
         call = self.client(node.address, token="secret", timeout_ms=1000, attempt_timeout_ms=1000)
-        self.assert_has(call("check"), failure=app.OK, allowed=0)
+        with background(resume):
+            self.assert_has(call("check"), failure=app.OK, allowed=0)
 
     def test_a_degraded_answer_is_returned_and_causes_a_failover(self):
         cut_off, good = self.node({"check": {"allowed": False, "degraded": True}}), self.node()
@@ -88,7 +97,9 @@ class Failover(app.Case):
                 self.assert_has(call(*arguments), status=app.OK, node=good.address)
 
     def test_an_idempotent_call_is_sent_again(self):
-        self.assert_has(self.client(self.node(raw=b"").address, self.node().address)("call", "status", 1), status=0)
+        closing = self.node(raw=b"")
+        self.assert_has(self.client(closing.address, self.node().address)("call", "status", 1), status=0)
+        self.assertEqual(len(closing.asked), 1)
 
     def test_a_full_pool_of_ids_is_not_an_outage(self):
         for refusal in POOL_FULL, *POOL_FULL_IN_RELEASES:
