@@ -17,6 +17,7 @@ import far  # noqa: E402  its folder is known only now
 
 KINDS = ("region", "global")
 RATIO_MAX = 1.05
+OMIT = far.cluster.ALL_SECURITY  # the published figures are for cleartext
 EACH = 6  # limits, of which one of each kind has the same owner
 KEY = "k0000000000"  # the one that `headroom bench --keys 1` asks for
 
@@ -67,7 +68,7 @@ def main():
     options = parser.parse_args()
     turns = []
     with tempfile.TemporaryDirectory() as folder:
-        with far.World(options.build, folder, limits(options.rate)) as world:
+        with far.World(options.build, folder, limits(options.rate), omit=OMIT) as world:
             node, attributes = find_pair(world)
             for i in range(options.turns):
                 turns.append(turn(options, node, attributes, KINDS if i % 2 else KINDS[::-1]))

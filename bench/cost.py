@@ -1,15 +1,20 @@
 """What becomes of a node's speed when it has more to hold, or more to do: many keys, many limits, a store that commits,
 limits that are read anew, and clients that do not behave. Sections of side_by_side.py."""
 import contextlib
+import os
 import resource
 import select
 import signal
 import socket
+import sys
 import threading
 import time
 
 import peers
 from lab import BOTH, CLIENT_CPU, SERVER_CPU, Pair, median, ratio, spread, table
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "lib", "py"))
+from background import background  # noqa: E402  its folder is known only now
 
 FEW_KEYS = 100_000
 RELOAD_S = 0.2
@@ -93,11 +98,8 @@ def in_thread(work, every_s):
         while not over.wait(every_s):
             work()
 
-    thread = threading.Thread(target=run)
-    thread.start()
-    yield
-    over.set()
-    thread.join()
+    with background(run, stop=over):
+        yield
 
 
 @contextlib.contextmanager

@@ -17,6 +17,7 @@ from typing import Any
 
 everyday = importlib.import_module("everyday")
 lab = importlib.import_module("lab")
+background = importlib.import_module("background").background  # everyday has put it on the path
 
 POLL_S = 2
 WATCHED = "safe_attributes: [route, plan]\naudit: {admitted: 1%, denied: 1%}\n"
@@ -35,13 +36,8 @@ def open_dashboard(node: Any) -> Iterator[None]:
         while not is_closed.wait(POLL_S):
             cursor = fetch(cursor)
 
-    poller = threading.Thread(target=poll, args=[fetch(0)])
-    poller.start()
-    try:
+    with background(poll, fetch(0), stop=is_closed):
         yield
-    finally:
-        is_closed.set()
-        poller.join()
 
 
 def restart(region: Any, settings: str) -> None:

@@ -266,10 +266,15 @@ class Region:
         return Turn(per_second, cpu, seen["denied"], seen["degraded"], seen["errors"])
 
 
+def cleartext_cluster(*arguments: Any, **options: Any) -> Any:
+    """For nodes with the file NODE. The published figures are without TLS and tokens, as are those of Redis."""
+    return cluster.Cluster(*arguments, omit=cluster.ALL_SECURITY, **options)
+
+
 @contextlib.contextmanager
 def region_of(variant: Variant, build: pathlib.Path, requests: pathlib.Path) -> Iterator[Region]:
     size = variant.nodes + (variant.scope == LOOSE)
-    with tempfile.TemporaryDirectory() as folder, cluster.Cluster(build, folder, variant.limits(), size) as servers:
+    with tempfile.TemporaryDirectory() as folder, cleartext_cluster(build, folder, variant.limits(), size) as servers:
         yield Region(variant, servers, build, requests)
 
 

@@ -166,7 +166,7 @@ class Region:
     def __init__(self, stack: contextlib.ExitStack, build: pathlib.Path, workers: int = 1) -> None:
         self.stack = stack
         self.folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="headroom-flood-")))
-        self.servers = stack.enter_context(cluster.Cluster(build, self.folder, LIMITS, workers=workers))
+        self.servers = stack.enter_context(everyday.cleartext_cluster(build, self.folder, LIMITS, workers=workers))
         self.nodes: list[Any] = self.servers.nodes
         self.relays: dict[str, str] = {}  # by a node's name
         self.rounds = itertools.count()

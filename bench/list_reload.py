@@ -19,6 +19,8 @@ cluster = importlib.import_module("cluster")  # the tests', which a type checker
 ENTRIES = 1_000_000
 ROUNDS = 7
 RELOAD_S_MAX = 60
+# What the published figures were measured with.
+SETTINGS = {"omit": cluster.ALL_SECURITY, "doors": ["rpc"], "deadline": "20ms"}
 LIMITS = """\
 lists: {bad: {file: bad.txt}}
 rules: [{name: bad, when: {ip: {in: bad}}, action: deny}]
@@ -44,7 +46,8 @@ def show(what: str, seconds: list[float]) -> None:
 def main() -> None:
     dice = random.Random(1)
     reloads, during, between = [], [], []
-    with tempfile.TemporaryDirectory() as folder, cluster.Cluster(sys.argv[1], folder, LIMITS, size=1) as region:
+    with (tempfile.TemporaryDirectory() as folder,
+          cluster.Cluster(sys.argv[1], folder, LIMITS, size=1, **SETTINGS) as region):
         path = pathlib.Path(folder, "bad.txt")
         path.write_text("".join(f"{ipaddress.IPv4Address(dice.getrandbits(32))}\n" for _ in range(ENTRIES)))
         node = region.start().nodes[0]

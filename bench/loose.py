@@ -21,6 +21,7 @@ LIMITS = "limits:\n" + "".join(f"  - {{name: {rule}-{kind}, key: [{rule}-{kind}]
                                for rule, text in RULES.items() for kind, scope in SCOPES.items())
 REPORTED_S = 5.2  # by then everything has been reported
 KEYS = 100_000
+OMIT = far.cluster.ALL_SECURITY  # the published figures are for cleartext
 
 
 def cpu_ns(node: Any) -> int:
@@ -84,11 +85,11 @@ def main() -> None:
     parser.add_argument("--seconds", type=int, default=5)
     options = parser.parse_args()
     with (tempfile.TemporaryDirectory() as folder,
-          far.World(options.build, folder, LIMITS, size=1, delay="40ms") as world):
+          far.World(options.build, folder, LIMITS, size=1, delay="40ms", omit=OMIT) as world):
         measure_size(world)
     if options.turns > 0:
         with (tempfile.TemporaryDirectory() as folder,
-              far.World(options.build, folder, LIMITS, size=1, delay="40ms") as world):
+              far.World(options.build, folder, LIMITS, size=1, delay="40ms", omit=OMIT) as world):
             measure_cpu(world, options.turns, options.seconds)
 
 

@@ -13,6 +13,7 @@ import time
 from typing import Any
 
 everyday, lab = importlib.import_module("everyday"), importlib.import_module("lab")
+background = importlib.import_module("background").background  # everyday has put it on the path
 
 LIMITS = "limits: [{name: per-key, key: [key], rate: 10 per 300d}]\n"
 KEYS = (0, 10_000, 100_000, 1_000_000)
@@ -31,9 +32,18 @@ def load(build: pathlib.Path, node: Any, keys: range, folder: pathlib.Path) -> N
                     str(len(keys)), "--pipeline", "8"], check=True, stdout=subprocess.DEVNULL)
 
 
+def start_s(node: Any) -> float:
+    """Until it listens. node.start looks too seldom to measure that."""
+    began = time.monotonic()
+    with background(node.start) as start:
+        while not start.done() and not (node.process and node.listens()):
+            time.sleep(0.02)
+        return time.monotonic() - began
+
+
 def measure(build: pathlib.Path, size: str, folder: pathlib.Path) -> list[tuple[str, ...]]:
     rows: list[tuple[str, ...]] = []
-    with everyday.cluster.Cluster(build, folder, LIMITS) as servers:
+    with everyday.cleartext_cluster(build, folder, LIMITS) as servers:
         for node in servers.nodes:
             text = everyday.NODE.format(node=node, seeds=json.dumps(servers.seeds))
             pathlib.Path(node.file).write_text(f"{text}memory: {{counters: {size}}}\n")
@@ -45,9 +55,7 @@ def measure(build: pathlib.Path, size: str, folder: pathlib.Path) -> list[tuple[
             counters = node.ask("status")["memory"]["pools"][0]["used"]
             rows.append((size, f"{counters:,}", f"{own_mib(node.process.pid):.0f}", ""))
         node.kill()
-        began = time.monotonic()
-        node.start()
-        rows[-1] = (*rows[-1][:-1], f"{time.monotonic() - began:.2f}")
+        rows[-1] = (*rows[-1][:-1], f"{start_s(node):.2f}")
     return rows
 
 

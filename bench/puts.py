@@ -13,6 +13,8 @@ cluster = importlib.import_module("cluster")  # the tests', which a type checker
 
 BATCH = 1000
 BATCHES = 4
+# What the published figures were measured with.
+SETTINGS = {"omit": cluster.ALL_SECURITY, "doors": ["rpc"], "deadline": "20ms"}
 
 
 def cpu_s(pid: int) -> float:
@@ -21,7 +23,8 @@ def cpu_s(pid: int) -> float:
 
 
 def main() -> None:
-    with tempfile.TemporaryDirectory() as folder, cluster.Cluster(sys.argv[1], folder, "limits: []", size=1) as region:
+    with (tempfile.TemporaryDirectory() as folder,
+          cluster.Cluster(sys.argv[1], folder, "limits: []", size=1, **SETTINGS) as region):
         node = region.start().nodes[0]
         client = node.client()
 

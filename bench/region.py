@@ -19,6 +19,8 @@ LIMITS = """limits:
   - {name: key-rps, key: [api_key], algorithm: token_bucket, rate: 1000000/s, durability: periodic}
 """
 KEYS = 10_000
+# What the published figures were measured with.
+SETTINGS = {"omit": cluster.ALL_SECURITY, "doors": ["rpc"], "deadline": "20ms"}
 
 
 def bench(build, node, *arguments):
@@ -62,7 +64,7 @@ def main():
     parser.add_argument("--seconds", type=int, default=2)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
-        with cluster.Cluster(options.build, folder, LIMITS) as region:
+        with cluster.Cluster(options.build, folder, LIMITS, **SETTINGS) as region:
             measure(options, region.start())
 
 

@@ -52,7 +52,7 @@ def sample(near: list[Any]) -> list[float]:
 def measure(build: str, requests: list[bytes], scope: str, has_ids: bool, seconds: int) -> None:
     rate = 1_000 if scope else 10_000
     limits = everyday.Variant("", 3, scope=scope).limits()
-    with tempfile.TemporaryDirectory() as folder, cluster.Cluster(build, folder, limits, 4) as servers:
+    with tempfile.TemporaryDirectory() as folder, everyday.cleartext_cluster(build, folder, limits, 4) as servers:
         *near, far = servers.nodes
         far.region = "us"
         for node in servers.nodes:
