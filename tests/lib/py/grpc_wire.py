@@ -1,8 +1,9 @@
 """gRPC frame by frame, so that a test can also send what no library would. Envoy's messages are given and returned in
 their JSON form. Response headers are decoded by the system's libnghttp2."""
 import ctypes
-import socket
 import struct
+
+import rpc
 
 DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, _, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = range(10)
 END_STREAM = ACK = 1
@@ -170,22 +171,30 @@ class Reply:
 
 
 class Connection:
-    """A context. `window` is what the server may send on each stream. Pings are collected, not answered."""
+    """A context. `window` is what the server may send on each stream. Pings are collected, not answered.
+    `begin` sends the token with each call."""
 
-    def __init__(self, host, port, window=WINDOW_MAX, timeout=30):
-        self.socket = socket.create_connection((host, port), timeout)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    def __init__(self, host, port, window=WINDOW_MAX, timeout=30, context=None, token=None):
+        self.headers = {"authorization": f"Bearer {token}"} if token else {}
+        self.socket = rpc.connect(host, port, timeout, context)
         self.file = self.socket.makefile("rb")
         self.inflater = Inflater()
         self.replies, self.goaways, self.pings, self.next_stream, self.is_closed = {}, [], [], 1, False
-        self.send(PREFACE + frame(SETTINGS, 0, 0, struct.pack(">HI", 4, window)) +
-                  frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", WINDOW_MAX - 65535)))
-        self.until(lambda kind: kind == SETTINGS)
+        try:
+            self.send(PREFACE + frame(SETTINGS, 0, 0, struct.pack(">HI", 4, window)) +
+                      frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", WINDOW_MAX - 65535)))
+            self.until(lambda kind: kind == SETTINGS)
+        except (OSError, AssertionError):
+            self.close()
+            raise
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
+        self.close()
+
+    def close(self):
         self.file.close()
         self.socket.close()
         self.inflater.close()
@@ -233,7 +242,8 @@ class Connection:
 
     def begin(self, path, message, **headers):
         stream = self.new_stream()
-        self.send(header_frames(stream, call_headers(path, **headers)) + data_frames(stream, prefixed(message)))
+        self.send(header_frames(stream, call_headers(path, **self.headers | headers)) +
+                  data_frames(stream, prefixed(message)))
         return stream
 
     def wait(self, stream):

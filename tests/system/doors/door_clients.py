@@ -1,28 +1,26 @@
-"""Real nodes with every door open, and the least client for each protocol, over TLS or not."""
+"""Real nodes with every door open, and the least client for each protocol, over TLS or not.
+
+A client has the admin's token and the door's TLS, unless it is given another `token` or `context`, or None."""
 import contextlib
-import hashlib
 import http.client
 import json
 import pathlib
 import re
 import signal
-import socket
 import ssl
 import subprocess
 import sys
-import threading
-from unittest import mock
 
 TESTS = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(TESTS / "system" / "region"), str(TESTS / "system" / "environment")]
 import case
 import cluster
-import fixtures
 import grpc_wire
 import rpc
+import scrape
+from credentials import TOKENS as TOKENS
 
-DOORS = ("rpc", "http", "api", "grpc", "redis")
-TOKENS = {role: f"hr_{role}_0123456789" for role in ("check", "read", "admin")}
+DOORS = cluster.ALL_DOORS
 LIMITS = case.limits_file("name: day, key: [user], rate: 1000000/day")
 CHECK = {"attributes": {"user": "ann"}}
 ENVOY_REQUEST = {"domain": "d", "descriptors": [{"entries": [{"key": "k", "value": "v"}]}]}
@@ -30,89 +28,12 @@ ALLOWED = 'headroom_decisions_total{limit="day",result="allowed"}'
 TIMEOUT_S = 60
 
 
-def port(node, door):
-    return node.rpc_port + 1000 * DOORS.index(door)
-
-
-def write_tokens(folder, tokens):
-    lines = [f"{role} {role}-user {hashlib.sha256(token.encode()).hexdigest()}\n" for role, token in tokens.items()]
-    pathlib.Path(folder, "tokens").write_text("".join(lines))
-
-
-def certify_server(folder, host, name="server"):
-    """NAME.pem and NAME.key for that address, signed by doors-ca.pem."""
-    fixtures.certify(folder, name, key=f"{fixtures.ECDSA} -addext subjectAltName=IP:{host}", ca="doors-ca")
-
-
-def client_context(folder, certificate=None):
-    context = ssl.create_default_context(cafile=pathlib.Path(folder, "doors-ca.pem"))
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # the CA that docs/operate/security.md makes has no key usage
-    context.set_alpn_protocols(["h2", "http/1.1"])
-    if certificate:
-        context.load_cert_chain(pathlib.Path(folder, f"{certificate}.pem"), pathlib.Path(folder, f"{certificate}.key"))
-    return context
-
-
-def append(node, text):
-    with open(node.file, "a", encoding="utf-8") as file:
-        file.write(text + "\n")
-
-
-class Tap:
-    """Stands before a node's RPC port, and records what passes in both directions."""
-
-    def __init__(self, node):
-        self.target, self.chunks = (node.host, node.rpc_port), []
-        self.listener = socket.create_server((node.host, 0))
-        append(node, f'advertise: {{rpc: "{node.host}:{self.listener.getsockname()[1]}"}}')
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def close(self):
-        self.listener.shutdown(socket.SHUT_RDWR)
-        self.listener.close()
-
-    def accept(self):
-        with contextlib.suppress(OSError):
-            while True:
-                threading.Thread(target=self.relay, args=self.listener.accept()[:1], daemon=True).start()
-
-    def relay(self, near):
-        with contextlib.suppress(OSError), near, socket.create_connection(self.target) as far:
-            back = threading.Thread(target=self.copy, args=(far, near), daemon=True)
-            back.start()
-            self.copy(near, far)
-            back.join()
-
-    def copy(self, source, sink):
-        with contextlib.suppress(OSError):
-            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while chunk := source.recv(1 << 16):
-                self.chunks.append(chunk)
-                sink.sendall(chunk)
-        with contextlib.suppress(OSError):
-            sink.shutdown(socket.SHUT_RDWR)
-
-
 class Case(case.Case):
-    def nodes(self, size=1, workers=2, has_auth=False, tls=None, limits=LIMITS, more=""):
-        """Not started yet. `tls`: further keys for each listener, "" for none; None: cleartext."""
-        region = self.region(limits, size, deadline="10s", workers=workers)
-        write_tokens(region.folder, TOKENS)
-        if tls is not None:
-            certify_server(region.folder, region.host)
-            fixtures.certify(region.folder, "client", ca="doors-ca")
+    def nodes(self, size=1, workers=2, limits=LIMITS, more="", **options):
+        """Not started yet. A single one is standalone. options: those of a Cluster."""
+        region = self.region(limits, size, workers=workers, doors=DOORS, **options)
         for node in region.nodes:
-            listen = "".join(f'{door}: "{node.host}:{port(node, door)}", ' for door in DOORS[1:])
-            fixtures.edit(node, "listen: {", "listen: {" + listen)
-            if size == 1:
-                fixtures.edit(node, f', gossip: "{node.gossip}"', "")
-                fixtures.edit(node, f'join: ["{node.gossip}"], ', "")
-            append(node, more + ("\nauth: {tokens_file: tokens}" if has_auth else ""))
-            if tls is not None:
-                append(node, "tls:\n" + "".join(f"  {door}: {{certificate: server.pem, key: server.key, {tls}}}\n"
-                                                for door in DOORS))
-            node.context = None if tls is None else client_context(region.folder, "client")
-            node.client = lambda node=node: Rpc(node, TOKENS["admin"] if has_auth else None)
+            node.write(standalone=size == 1, more=more)
         self.addCleanup(stop_all, region.nodes)
         return region.nodes
 
@@ -145,26 +66,26 @@ def reload(node, event):
     cluster.until(event, lambda: node.read_log().count(event) > before)
 
 
+def given(value, default):
+    return default if value is ... else value
+
+
 def connect(node, door, context=...):
-    """context: by default the node's; None: cleartext."""
-    context = node.context if context is ... else context
-    connection = socket.create_connection((node.host, port(node, door)), TIMEOUT_S)
-    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    return context.wrap_socket(connection, server_hostname=node.host) if context else connection
+    return rpc.connect(node.host, node.port(door), TIMEOUT_S, given(context, node.tls_context(door)))
 
 
 def read_to_end(connection):
-    received = b""
+    received = bytearray()
     with contextlib.suppress(ConnectionError, ssl.SSLError):
         while more := connection.recv(1 << 16):
             received += more
-    return received
+    return bytes(received)
 
 
 class Rpc(cluster.Client):
-    def __init__(self, node, token=None, context=...):
-        self.socket, self.data, self.msgid = connect(node, "rpc", context), b"", 0
-        if token:
+    def __init__(self, node, token=..., context=...):
+        super().__init__(node.host, node.rpc_port, TIMEOUT_S, context=given(context, node.tls_context("rpc")))
+        if token := given(token, node.token()):
             self.notify("auth", token=token)
 
     def code(self, method, **params):
@@ -180,7 +101,8 @@ class Rpc(cluster.Client):
 
 
 class Http:
-    def __init__(self, node, door="api", token=None, context=...):
+    def __init__(self, node, door="api", token=..., context=...):
+        token = given(token, node.token())
         self.door, self.headers = door, {"Authorization": f"Bearer {token}"} if token else {}
         self.connection = http.client.HTTPConnection(node.host)
         self.connection.auto_open = False
@@ -202,20 +124,12 @@ class Http:
 
 
 class Grpc(grpc_wire.Connection):
-    def __init__(self, node, token=None, context=...):
-        self.headers = {"authorization": f"Bearer {token}"} if token else {}
-        with mock.patch.object(socket, "create_connection", return_value=connect(node, "grpc", context)):
-            try:
-                super().__init__(node.host, 0)
-            except (OSError, AssertionError):
-                self.close()
-                raise
-
-    def close(self):
-        self.__exit__()
+    def __init__(self, node, token=..., context=...):
+        super().__init__(node.host, node.grpc_port, timeout=TIMEOUT_S, context=given(context, node.tls_context("grpc")),
+                         token=given(token, node.token()))
 
     def status(self):
-        return self.call(grpc_wire.SHOULD_RATE_LIMIT, grpc_wire.encode_request(ENVOY_REQUEST), **self.headers).status
+        return self.call(grpc_wire.SHOULD_RATE_LIMIT, grpc_wire.encode_request(ENVOY_REQUEST)).status
 
     def works(self):
         return self.status() == 0
@@ -226,9 +140,10 @@ def command(*words):
 
 
 class Redis:
-    def __init__(self, node, token=None, context=...):
+    def __init__(self, node, token=..., context=...):
         self.socket = connect(node, "redis", context)
         self.file = self.socket.makefile("rb")
+        token = given(token, node.token())
         self.logs_in = bool(token)
         if token:
             self.socket.sendall(command("AUTH", token))
@@ -270,6 +185,5 @@ def works(node, door, **options):
         return False
 
 
-def metric(node, name, token=None):
-    with contextlib.closing(Http(node, "http", token)) as operator:
-        return int(re.search(f"^{re.escape(name)} ([0-9]+)$", operator.ask("/metrics").text, re.MULTILINE)[1])
+def metric(node, name):
+    return int(re.search(f"^{re.escape(name)} ([0-9]+)$", scrape.text(node), re.MULTILINE)[1])

@@ -1,16 +1,16 @@
 """Real nodes with Envoy's doors open and a config folder, and shorthands for requests and statuses."""
 import contextlib
-import http.client
 import json
 import os
 import pathlib
+import ssl
 import sys
 import tempfile
 import time
 
 TESTS = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TESTS / "system" / "region"))
-from cluster import Cluster, start_all, until
+from cluster import SHIPPED_DOORS, Cluster, start_all, until
 import grpc_wire
 
 HOUR_S = 3600
@@ -24,23 +24,16 @@ def avoid_full_hour(seconds=60):
 class Doors:
     """A cluster whose nodes have the api, grpc and http ports. `files` is the config folder: names and texts."""
 
-    def __init__(self, build, folder, files, limits="limits: []\n", size=1, workers=1, envoy="", more=""):
+    def __init__(self, build, folder, files, limits="limits: []\n", size=1, envoy="", more="", **options):
         self.folder = pathlib.Path(folder)
         self.config = self.folder / "envoy"
         self.config.mkdir(exist_ok=True)
         for name, text in files.items():
             (self.config / name).write_text(text, encoding="utf-8")
-        self.cluster = Cluster(build, folder, limits, size=size, deadline="10s", workers=workers)
+        self.cluster = Cluster(build, folder, limits, size=size, doors=(*SHIPPED_DOORS, "grpc"), **options)
         self.nodes = self.cluster.nodes
         for node in self.nodes:
-            node.api_port, node.grpc_port = node.rpc_port + 2000, node.rpc_port + 3000
-            node.write(http=True)
-            lines = pathlib.Path(node.file).read_text(encoding="utf-8").splitlines()
-            if size == 1:
-                lines = [line.replace(f', gossip: "{node.gossip}"', "") for line in lines if "cluster:" not in line]
-            text = "\n".join([*lines, f"envoy: {{config: envoy, {envoy}}}", more]).replace(
-                "listen: {", f'listen: {{api: "{node.host}:{node.api_port}", grpc: "{node.host}:{node.grpc_port}", ')
-            pathlib.Path(node.file).write_text(text, encoding="utf-8")
+            node.write(standalone=size == 1, more=f"envoy: {{config: envoy, {envoy}}}\n{more}")
 
     def start(self):
         start_all(self.nodes)
@@ -52,8 +45,8 @@ class Doors:
 
 def is_ready(node):
     try:
-        return fetch(node, "GET", "/healthcheck")[0] == 200
-    except ConnectionError:  # a node that is not ready yet also resets connections
+        return node.fetch("/healthcheck", door="api").status == 200
+    except (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError):  # an unready node may hang up
         return False
 
 
@@ -73,24 +66,19 @@ def running(build, files, prepare=None, **options):
                     node.stop()
 
 
-def fetch(node, method, path, body=None, headers=None, port=None):
-    """Status, content type and body."""
-    with contextlib.closing(http.client.HTTPConnection(node.host, port or node.api_port, timeout=30)) as connection:
-        connection.request(method, path, body, headers or {})
-        response = connection.getresponse()
-        return response.status, response.headers["Content-Type"], response.read().decode()
-
-
 def post_json(node, request, **headers):
     """Status and response; None for an error."""
-    status, content_type, body = fetch(node, "POST", "/json", json.dumps(request), headers)
+    response = node.fetch("/json", json.dumps(request), headers, door="api")
+    status, content_type = response.status, response.headers["Content-Type"]
     expected = {200: "application/json", 429: "application/json", 400: "text/plain"}.get(status, "")
     assert content_type.startswith(expected), (status, content_type)
-    return status, json.loads(body) if status in (200, 429) else None
+    return status, json.loads(response.text) if status in (200, 429) else None
 
 
-def connect(node, **options):
-    return grpc_wire.Connection(node.host, node.grpc_port, **options)
+def connect(node, role="check", **options):
+    """role: whose token the calls carry, if anybody's."""
+    return grpc_wire.Connection(node.host, node.grpc_port, context=node.tls_context("grpc"),
+                                token=role and node.token(role), **options)
 
 
 def timeless(response):

@@ -3,13 +3,14 @@ import collections
 import http.client
 import json
 import pathlib
-import socket
+import ssl
 import sys
 import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "region"))
 import cluster  # noqa: E402  its folder is known only now
+from credentials import TOKENS  # noqa: E402
 
 BUILD = sys.argv.pop(1)
 
@@ -20,9 +21,8 @@ class Response(collections.namedtuple("Response", "status headers body")):
 
 
 class Connection:
-    def __init__(self, host, port):
-        self.socket = socket.create_connection((host, port), cluster.ANSWER_S_MAX)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    def __init__(self, node):
+        self.socket = node.connect("api")
         self.file = self.socket.makefile("rb")
 
     def close(self):
@@ -46,8 +46,15 @@ def as_bytes(text):
     return text if isinstance(text, bytes) else str(text).encode()
 
 
-def request(method, target, headers=(), body=b""):
-    pairs = [("Host", "headroom"), *(headers.items() if isinstance(headers, dict) else headers)]
+def token_header(target):
+    if as_bytes(target).startswith((b"/v1/auth", b"/v1/outcome")):
+        return "X-Headroom-Token", TOKENS["check"]
+    return "Authorization", f"Bearer {TOKENS['admin']}"
+
+
+def request(method, target, headers=(), body=b"", has_token=True):
+    pairs = [("Host", "headroom"), *([token_header(target)] if has_token else [])]
+    pairs += headers.items() if isinstance(headers, dict) else headers
     pairs += [("Content-Length", len(body))] if body else []
     lines = [as_bytes(method) + b" " + as_bytes(target) + b" HTTP/1.1"]
     return b"\r\n".join(lines + [as_bytes(name) + b": " + as_bytes(value) for name, value in pairs] + [b"", body])
@@ -61,19 +68,15 @@ class NodeCase(unittest.TestCase):
     """The tests of a class share a node with two workers."""
     LIMITS = ""
     MORE = ""  # lines of the node file
-    FILES = {}  # beside it
+    DEADLINE = None
 
     @classmethod
     def setUpClass(cls):
         folder = cls.enterClassContext(tempfile.TemporaryDirectory())
-        region = cls.enterClassContext(cluster.Cluster(BUILD, folder, cls.LIMITS, size=1, workers=2, deadline="5s"))
+        region = cls.enterClassContext(cluster.Cluster(BUILD, folder, cls.LIMITS, size=1, workers=2,
+                                                       deadline=cls.DEADLINE))
         cls.node = region.nodes[0]
-        cls.port = cls.node.rpc_port + 2000
-        file = pathlib.Path(cls.node.file)
-        door = f'listen: {{api: "{region.host}:{cls.port}", '
-        file.write_text(file.read_text().replace("listen: {", door) + cls.MORE)
-        for name, text in cls.FILES.items():
-            pathlib.Path(folder, name).write_text(text, encoding="utf-8")
+        cls.node.write(more=cls.MORE)
         cls.node.start()
         cluster.until("the node is ready", cls.is_ready)
 
@@ -86,24 +89,24 @@ class NodeCase(unittest.TestCase):
     def is_ready(cls):
         try:
             return cls.send(request("GET", "/readyz")).status == 200
-        except ConnectionError:  # a node that is not ready yet also resets connections
+        except (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError):  # an unready node may hang up
             return False
 
     @classmethod
     def send(cls, data):
-        connection = Connection(cls.node.host, cls.port)
+        connection = Connection(cls.node)
         try:
             return connection.send(data).read()
         finally:
             connection.close()
 
     def connect(self):
-        connection = Connection(self.node.host, self.port)
+        connection = Connection(self.node)
         self.addCleanup(connection.close)
         return connection
 
-    def result(self, method, headers=(), **params):
-        response = self.send(request("POST", "/v1/" + method, headers, json.dumps(params).encode()))
+    def result(self, method, **params):
+        response = self.send(call(method, **params))
         self.assertEqual((response.status, response.headers["Content-Type"]), (200, "application/json"), response)
         return response.json()
 

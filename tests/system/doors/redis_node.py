@@ -1,10 +1,11 @@
-"""A region with the Redis door, and a client for it that sends any bytes."""
+"""A client for the Redis door that sends any bytes."""
 import pathlib
-import socket
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "region"))
 import cluster
+
+DOORS = (*cluster.SHIPPED_DOORS, "redis")
 
 
 class Error(str):
@@ -18,9 +19,11 @@ def encode(*arguments):
 
 class Client:
     def __init__(self, node):
-        self.socket = socket.create_connection((node.host, node.redis_port), cluster.ANSWER_S_MAX)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.socket = node.connect("redis")
         self.file = self.socket.makefile("rb")
+        if token := node.token("check"):
+            reply = self.ask("AUTH", token)
+            assert reply == "OK", reply
 
     def close(self):
         self.file.close()
@@ -52,10 +55,3 @@ class Client:
 
     def ask(self, *command):
         return self.ask_all([command])[0]
-
-
-def open_door(node, more=""):
-    """Adds the door, and these lines, to the file of a node that is not started yet."""
-    node.redis_port = node.rpc_port + 2000
-    file = pathlib.Path(node.file)
-    file.write_text(file.read_text().replace("listen: {", f'listen: {{redis: "{node.host}:{node.redis_port}", ') + more)

@@ -1,9 +1,13 @@
 """Every method, door and role; and what a reload of the tokens does."""
+import hashlib
 import pathlib
 import re
+import shutil
 
 import door_clients as doors
 from door_clients import CHECK, TOKENS, case
+import credentials
+import fixtures
 
 ROLES = {
     "check": "check check_many throttle release renew refund charge reset report",
@@ -39,6 +43,16 @@ def of_redis(reply):
     return {"-NOAUTH": "who", "-NOPERM": "forbidden"}.get(word, "in")
 
 
+def own_tokens(node):
+    """Gives the node a copy of the tokens file, which a test may change."""
+    fixtures.edit(node, credentials.TOKENS_FILE, "tokens")
+    return pathlib.Path(shutil.copy(credentials.TOKENS_FILE, node.cluster.folder))
+
+
+def digest(token):
+    return hashlib.sha256(token.encode()).hexdigest()
+
+
 class Access(doors.Case):
     def test_the_table_has_every_method(self):
         header = (doors.TESTS.parent / "rpc" / "api" / "method.h").read_text()
@@ -46,9 +60,9 @@ class Access(doors.Case):
 
     def outcomes(self, node, token):
         """Yields what was tried, the role that it needs, and what came of it. Roles are checked before params."""
-        rpc, redis = self.closing(doors.Rpc(node)), self.closing(doors.Redis(node, token))
+        rpc, redis = self.closing(doors.Rpc(node, token=None)), self.closing(doors.Redis(node, token))
         api, operator = (self.closing(doors.Http(node, door, token)) for door in ("api", "http"))
-        grpc, proxy = self.closing(doors.Grpc(node, token)), self.closing(doors.Http(node))
+        grpc, proxy = self.closing(doors.Grpc(node, token)), self.closing(doors.Http(node, token=None))
         if token:
             rpc.code("auth", token=token)
         for method, role in METHODS.items():
@@ -67,7 +81,7 @@ class Access(doors.Case):
             yield words, "check", of_redis(redis.ask(*words.split()))
 
     def test_every_method_door_and_role(self):
-        node = self.node(has_auth=True, more="chaos: true\nlog: {level: debug}")
+        node = self.node(more="chaos: true\nlog: {level: debug}")
         for caller, token in CALLERS.items():
             for what, role, outcome in self.outcomes(node, token):
                 self.assertEqual(outcome, expected(caller, role), f"{what} by {caller}")
@@ -75,35 +89,36 @@ class Access(doors.Case):
         self.assertNotIn("hr_", node.read_log())
 
     def test_without_tokens_only_the_rpc_has_admin_methods(self):
-        node = self.node(more="chaos: true")
+        node = self.node(more="chaos: true", omit=["auth"])
         for token in (None, "hr_unknown"):
             for what, role, outcome in self.outcomes(node, token):
                 self.assertEqual(outcome, "forbidden" if role == "admin" and what.startswith("api") else "in", what)
+        self.assertIn("proto", self.closing(doors.Redis(node)).ask("HELLO", "2", "AUTH", "default", "old"))
 
     def test_probes_need_no_token(self):
-        node = self.node(has_auth=True)
+        node = self.node()
         for door, path in (("http", "/livez"), ("http", "/readyz"), ("api", "/healthcheck")):
-            self.assertEqual(self.closing(doors.Http(node, door)).ask(path).status, 200)
-        self.assertEqual(self.closing(doors.Grpc(node)).call("/grpc.health.v1.Health/Check", b"").status, 0)
+            self.assertEqual(self.closing(doors.Http(node, door, token=None)).ask(path).status, 200)
+        self.assertEqual(self.closing(doors.Grpc(node, token=None)).call("/grpc.health.v1.Health/Check", b"").status, 0)
 
     def test_a_token_holds_for_one_http_request(self):
-        api = self.closing(doors.Http(self.node(has_auth=True)))
+        api = self.closing(doors.Http(self.node(), token=None))
         bearer = {"Authorization": f"Bearer {TOKENS['admin']}"}
         self.assertEqual(api.ask("/v1/check", CHECK, **bearer).status, 200)
         self.assertEqual(api.ask("/v1/check", CHECK).status, 401)
         self.assertEqual(api.ask("/v1/auth", **bearer).status, 401)
 
     def test_notifications_and_pipelined_checks_are_checked_too(self):
-        node = self.node(has_auth=True)
-        client = self.closing(doors.Rpc(node))
+        node = self.node()
+        client = self.closing(doors.Rpc(node, token=None))
         checks = [("check", CHECK)] * 40
         self.assertTrue(node.ask("check", **CHECK)["allowed"])
         client.notify("check", **CHECK)
         login, bad_login = ("auth", {"token": TOKENS["check"]}), ("auth", {"token": "no"})
         answers = client.ask_all([*checks, login, *checks, bad_login, *checks])
-        self.assertEqual(answers[40], {"name": "check-user", "role": "check"})
+        self.assertEqual(answers[40], {"name": "applications", "role": "check"})
         self.assertEqual([isinstance(answer, dict) for answer in answers], [False] * 40 + [True] * 41 + [False] * 41)
-        self.assertEqual(doors.metric(node, doors.ALLOWED, TOKENS["read"]), 41)
+        self.assertEqual(doors.metric(node, doors.ALLOWED), 41)
         client.notify("auth", token=TOKENS["read"])
         client.notify("limits.put", **NEW_LIMIT)
         self.assertEqual(client.code("limits.get", name="new"), "NOT_FOUND")
@@ -112,25 +127,28 @@ class Access(doors.Case):
         self.assertEqual(client.code("limits.get", name="new"), "OK")
 
     def test_a_reload_revokes_open_connections_and_a_bad_file_changes_nothing(self):
-        node = self.node(has_auth=True)
+        node, = self.nodes()
+        tokens = own_tokens(node)
+        renewed = tokens.read_text().replace(digest(TOKENS["check"]), digest("hr_next"))
+        node.start()
         clients = [self.closing(doors.Rpc(node, TOKENS["check"])) for _ in range(8)]
         redis = self.closing(doors.Redis(node, TOKENS["check"]))
         self.assertTrue(all(client.works() for client in (*clients, redis)))
-        pathlib.Path(node.cluster.folder, "tokens").write_text("check edge hr_pasted\n")
+        tokens.write_text("check edge hr_pasted\n")
         doors.reload(node, "event=files_refused section=auth")
         self.assertTrue(all(client.works() for client in (*clients, redis)))
-        self.assertEqual(doors.metric(node, "headroom_files_last_reload_successful", TOKENS["read"]), 0)
-        doors.write_tokens(node.cluster.folder, {**TOKENS, "check": "hr_next"})
+        self.assertEqual(doors.metric(node, "headroom_files_last_reload_successful"), 0)
+        tokens.write_text(renewed)
         doors.reload(node, "event=files_reloaded section=auth")
         self.assertEqual({client.code("check", **CHECK) for client in clients}, {"UNAUTHENTICATED"})
         self.assertEqual(of_redis(redis.ask("DEL", "k")), "who")
         self.assertTrue(all(doors.works(node, door, token="hr_next") for door in doors.DOORS))
-        self.assertEqual(doors.metric(node, "headroom_files_last_reload_successful", TOKENS["read"]), 1)
+        self.assertEqual(doors.metric(node, "headroom_files_last_reload_successful"), 1)
         self.assertNotIn("hr_", node.read_log())
 
     def test_a_node_does_not_start_without_its_tokens(self):
-        node, = self.nodes(has_auth=True)
-        pathlib.Path(node.cluster.folder, "tokens").unlink()
+        node, = self.nodes()
+        own_tokens(node).unlink()
         self.assertIn("/tokens)", doors.failed_start(node))
 
 

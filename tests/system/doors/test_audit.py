@@ -6,11 +6,13 @@ import json
 import os
 import pathlib
 import socket
+import ssl
 import subprocess
-import threading
 
-from door_clients import (TOKENS, Case, Grpc, Http, Redis, case, client_context, cluster, connect, fixtures, grpc_wire,
-                          reload, works)
+from door_clients import TOKENS, Case, Grpc, Http, Redis, Rpc, case, cluster, connect, grpc_wire, reload, works
+import credentials
+import fixtures
+from background import background
 
 LIMITS = """
 attributes:
@@ -45,7 +47,7 @@ def run_audit(*words, token=TOKENS["admin"]):
 
 
 def at(node):
-    return "--node", f"{node.host}:{node.rpc_port}", "--timeout", "60s"
+    return "--node", node.address, "--tls-ca", credentials.ca(), "--timeout", "60s"
 
 
 def entries(*words, event="decision"):
@@ -61,8 +63,7 @@ def checks(count, **attributes):
 class AuditCase(Case):
     def start(self, size=1, **options):
         nodes = self.nodes(size, **options)
-        for node in nodes:
-            node.start()
+        cluster.start_all(nodes)
         if size > 1:
             nodes[0].cluster.settle()
         return nodes
@@ -70,7 +71,7 @@ class AuditCase(Case):
 
 class Decisions(AuditCase):
     def test_audited_limits_and_rules_are_complete_in_a_region(self):
-        nodes = self.start(3, limits=LIMITS, has_auth=True, more=ONLY_AUDITED)
+        nodes = self.start(3, limits=LIMITS, more=ONLY_AUDITED, deadline=cluster.COUNTING_DEADLINE)
         clients = [self.closing(node.client()) for node in nodes]
         expected = collections.Counter()
         for number in range(40):
@@ -108,12 +109,11 @@ class Decisions(AuditCase):
         self.assertIn("PERMISSION_DENIED", refused.stderr)
 
     def test_a_dead_node_is_named_and_the_fallback_is_logged(self):
-        nodes = self.nodes(3, workers=1, limits=AUDITED)
-        for node in nodes:
-            fixtures.edit(node, "call_deadline: 10s", "call_deadline: 200ms")
-        nodes[0].cluster.start()
+        nodes = self.start(3, workers=1, limits=AUDITED)
+        client = self.closing(nodes[0].client())
         nodes[2].kill()
-        answers = nodes[0].ask("check_many", requests=[{"attributes": {"user": number}} for number in range(60)])
+        answers = client.ask("check_many", requests=[{"attributes": {"user": number}} for number in range(60)])
+        self.assertEqual({"degraded" in answer for answer in answers if answer.get("allowed")}, {True, False})
         done = run_audit(*at(nodes[0]), "--json")
         self.assertEqual(done.returncode, 3)
         self.assertIn("the entries of node n3 are missing", done.stderr)
@@ -123,7 +123,8 @@ class Decisions(AuditCase):
 
     def test_shortcuts_are_sampled_with_their_counter_values(self):
         for size, workers in (1, 1), (1, 2), (2, 2):
-            node = self.start(size, workers=workers, limits=BUCKETS, more="audit: {admitted: 100%, denied: 100%}")[0]
+            node = self.start(size, workers=workers, limits=BUCKETS, more="audit: {admitted: 100%, denied: 100%}",
+                              deadline=cluster.COUNTING_DEADLINE)[0]
             client = self.closing(node.client())
             for number in range(30):
                 for attributes in ({"a": f"alone{number}"}, {"a": number, "b": number}):
@@ -166,7 +167,7 @@ class Decisions(AuditCase):
 
     def test_one_noisy_key_hides_nobodys_first_denials(self):
         limits = BUCKETS + "rules: [{name: no-entry, when: {guest: \"bad*\"}, action: deny}]\n"
-        nodes = self.start(3, limits=limits)
+        nodes = self.start(3, limits=limits, deadline=cluster.COUNTING_DEADLINE)
         client = self.closing(nodes[0].client())
         for number in range(20):
             client.ask("check_many", requests=checks(1000, a="noisy"))
@@ -180,30 +181,29 @@ class Decisions(AuditCase):
         self.assertLess(len(entries(*at(nodes[1]), "a=noisy")), 10_000)
 
     def test_one_address_is_enough_when_the_certificate_names_a_service(self):
-        nodes = self.nodes(3, limits=AUDITED, tls="")
-        folder = pathlib.Path(nodes[0].cluster.folder)
-        fixtures.certify(folder, "service", key=f"{fixtures.ECDSA} -addext subjectAltName=DNS:service", ca="doors-ca")
+        nodes = self.nodes(3, limits=AUDITED, deadline=cluster.COUNTING_DEADLINE)
+        own, service = (cluster.flow(credentials.identity(host)) for host in (nodes[0].host, "127.0.0.1"))
+        any_name = ssl.create_default_context(cafile=credentials.ca())
+        any_name.check_hostname = False
         for node in nodes[1:]:
-            fixtures.edit(node, "rpc: {certificate: server.pem, key: server.key",
-                          "rpc: {certificate: service.pem, key: service.key")
-            node.context = client_context(folder)
-            node.context.check_hostname = False
+            fixtures.edit(node, f"rpc: {own}", f"rpc: {service}")  # names headroom.internal, but not the node's address
+            node.tls_context = lambda _: any_name
         nodes[0].cluster.start()
         for _ in range(3):  # more than one message holds
             nodes[0].ask("check_many", requests=[{"attributes": {"user": number}} for number in range(1000)])
-        found = entries(*at(nodes[0]), "--tls-ca", folder / "doors-ca.pem")
+        found = entries(*at(nodes[0]))
         self.assertEqual((len(found), {one["node"] for one in found}), (3000, {"n1", "n2", "n3"}))
-        self.assertEqual(self.closing(nodes[0].client()).code("audit.search", node="n4"), "NOT_FOUND")
+        self.assertEqual(self.closing(Rpc(nodes[0])).code("audit.search", node="n4"), "NOT_FOUND")
 
     def test_refused_tokens_are_logged_at_a_bounded_rate(self):
-        node = self.start(workers=1, has_auth=True)[0]
+        node = self.start(workers=1)[0]
         for _ in range(20):
             for door in "rpc", "api", "grpc", "redis":
                 for token in None, "hr_wrong_0123456789", TOKENS["read"]:
                     self.assertFalse(works(node, door, token=token))
         lines = [line for line in node.read_log().splitlines() if "event=token_refused" in line]
         self.assertEqual(len(lines), 4 * 3, lines)
-        self.assertEqual(sum("lacks the role" in line and "token=read-user" in line for line in lines), 4)
+        self.assertEqual(sum("lacks the role" in line and "token=monitoring" in line for line in lines), 4)
         self.assertTrue(all(" from=127." in line and "hr_" not in line for line in lines), lines)
 
     def test_an_envoy_customer_is_found_by_a_descriptor_entry(self):
@@ -218,8 +218,8 @@ class Decisions(AuditCase):
 
 class Changes(AuditCase):
     def test_every_door_logs_changes_with_the_name_of_the_token(self):
-        node = self.start(limits=LIMITS, has_auth=True, more="safe_attributes: plan\n" + ONLY_AUDITED)[0]
-        client, api = self.closing(node.client()), self.closing(Http(node, token=TOKENS["admin"]))
+        node = self.start(limits=LIMITS, more="safe_attributes: plan\n" + ONLY_AUDITED)[0]
+        client, api = self.closing(Rpc(node)), self.closing(Http(node))
         limit = {"name": "new", "key": ["org"], "rate": "5/s", "when": {"plan": "free", "api_key": "k1"}}
         client.ask("limits.put", **limit)
         api.ask("/v1/limits.delete", {"name": "new"})
@@ -231,14 +231,15 @@ class Changes(AuditCase):
         client.ask("reset", attributes={"email": "ANN"}, limits=["per-email"])
         self.closing(Redis(node, TOKENS["check"])).ask("DEL", "t1")
         reload(node, "files_reloaded")
-        cluster.until("both reloads are logged", lambda: len(entries(*at(node), event="change")) == 11)
+        cluster.until("all reloads are logged", lambda: len(entries(*at(node), event="change")) == 12)
         found = entries(*at(node), "--changes", event="change")
         self.assertCountEqual([(one["action"], one.get("name"), one["token"], one.get("door")) for one in found], [
-            ("limits.put", "new", "admin-user", "rpc"), ("limits.delete", "new", "admin-user", "api"),
-            ("lists.add", "banned", "admin-user", "api"), ("lists.remove", "banned", "admin-user", "rpc"),
-            ("signals.set", "load", "admin-user", "rpc"), ("members.forget", "nobody", "admin-user", "rpc"),
-            ("regions.remove", "mars", "admin-user", "rpc"), ("reset", None, "admin-user", "rpc"),
-            ("reset", None, "check-user", "redis"), ("reload", "limits", None, None), ("reload", "auth", None, None)])
+            ("limits.put", "new", "operator", "rpc"), ("limits.delete", "new", "operator", "api"),
+            ("lists.add", "banned", "operator", "api"), ("lists.remove", "banned", "operator", "rpc"),
+            ("signals.set", "load", "operator", "rpc"), ("members.forget", "nobody", "operator", "rpc"),
+            ("regions.remove", "mars", "operator", "rpc"), ("reset", None, "operator", "rpc"),
+            ("reset", None, "applications", "redis"),
+            *(("reload", section, None, None) for section in ("limits", "auth", "tls"))])
         change = {one["action"]: one for one in found}
         self.assertEqual((change["limits.put"]["result"], change["members.forget"]["result"]), ("ok", "NOT_FOUND"))
         self.assertEqual(change["limits.put"]["limit"]["when"],
@@ -249,13 +250,13 @@ class Changes(AuditCase):
         concerning = {"api_key=k1": ["limits.put", "lists.add"], "email=Ann": ["reset"], "key=t1": ["reset"]}
         for asked, actions in concerning.items():
             self.assertCountEqual([one["action"] for one in entries(*at(node), asked, event="change")], actions)
-        self.assertIn("lists.add banned, 2 values for 1h: ok  (token admin-user, door api, policy ",
+        self.assertIn("lists.add banned, 2 values for 1h: ok  (token operator, door api, policy ",
                       run_audit(*at(node), "--changes").stdout)
         self.assertEqual(len(json.loads(api.ask("/v1/audit.search", {"kind": "changes", "count": 2}).text)["lines"]), 2)
 
     def test_each_override_is_logged_without_its_note(self):
-        node = self.start(limits=LIMITS, has_auth=True, more=ONLY_AUDITED)[0]
-        client, api = self.closing(node.client()), self.closing(Http(node, token=TOKENS["admin"]))
+        node = self.start(limits=LIMITS, more=ONLY_AUDITED)[0]
+        client, api = self.closing(Rpc(node)), self.closing(Http(node))
         ann = {"limit": "per-email", "attributes": {"email": "ANN"}, "amount": "2k", "ttl": "1h", "note": "Ann Lee"}
         entry = json.loads(api.ask("/v1/overrides.set", ann).text)
         client.ask("overrides.set_many",
@@ -264,18 +265,18 @@ class Changes(AuditCase):
         cluster.until("all are logged", lambda: len(entries(*at(node), "--last", "2000", event="change")) == 1002)
         self.assertEqual([one["amount"] for one in entries(*at(node), "org=7", event="change")], [7])
         shown = run_audit(*at(node), "--changes", "--last", "2000").stdout
-        self.assertIn("overrides.set per-email to 2000 for 1h: ok  (token admin-user, door api", shown)
+        self.assertIn("overrides.set per-email to 2000 for 1h: ok  (token operator, door api", shown)
         self.assertIn(f"overrides.delete {entry['id']}: ok", shown)
         self.assertNotIn("Ann Lee", json.dumps(entries(*at(node), "email=ann", event="change")[0]))
 
     def test_pipelined_requests_keep_their_own_tokens(self):
-        node = self.start(has_auth=True)[0]
+        node = self.start()[0]
         body, connection = '{"key": "k"}', self.closing(connect(node, "api"))
         requests = [f"POST /v1/reset HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer {TOKENS[role]}\r\n"
                     f"Content-Length: {len(body)}\r\n\r\n{body}" for role in ("check", "admin")]
         connection.sendall("".join(requests).encode())
         cluster.until("both are logged", lambda: len(entries(*at(node), event="change")) == 2)
-        self.assertEqual([one["token"] for one in entries(*at(node), event="change")], ["check-user", "admin-user"])
+        self.assertEqual([one["token"] for one in entries(*at(node), event="change")], ["applications", "operator"])
 
 
 class Files(AuditCase):
@@ -323,14 +324,13 @@ class Files(AuditCase):
         ours, theirs = map(self.closing, socket.socketpair())
         node.process = subprocess.Popen([node.cluster.program, "--config", node.file], stdout=theirs, stderr=theirs)
         theirs.close()
-        lines = []
-        thread = threading.Thread(target=lambda: lines.extend(self.closing(ours.makefile())))
-        thread.start()
-        cluster.until("it listens", node.listens)
-        self.send(node, 1000)
-        node.stop()
-        thread.join()
-        found = [json.loads(line) for line in lines if not line.startswith("ts=")]
+        with background(self.closing(ours.makefile()).readlines) as lines:
+            try:
+                cluster.until("it listens", node.listens)
+                self.send(node, 1000)
+            finally:
+                node.stop()
+        found = [json.loads(line) for line in lines.result() if not line.startswith("ts=")]
         self.assertEqual(sum(one["event"] == "decision" for one in found), 1000)
 
     def test_config_check_notes_a_file_that_cannot_be_opened(self):
@@ -352,13 +352,10 @@ class Files(AuditCase):
         for _ in range(5):
             self.send(node, 1000)  # answered, though nobody reads the log
         os.set_blocking(reader.fileno(), True)
-        text = []
-        thread = threading.Thread(target=lambda: text.append(reader.read()))
-        thread.start()
-        node.stop()
-        thread.join()
+        with background(reader.read) as text:
+            node.stop()
         found = []
-        for line in text[0].splitlines():
+        for line in text.result().splitlines():
             with contextlib.suppress(ValueError):  # a pipe cannot take a torn line back
                 found.append(json.loads(line))
         self.assertIn("overflow", {one.get("cause") for one in found})

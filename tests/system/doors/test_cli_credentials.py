@@ -18,7 +18,9 @@ class Credentials(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.folder = cls.enterClassContext(tempfile.TemporaryDirectory())
-        region = cls.enterClassContext(cluster.Cluster(BUILD, cls.folder, "limits: [{name: a, key: k, rate: 9/d}]", 1))
+        limits = "limits: [{name: a, key: k, rate: 9/d}]"
+        own = "auth", "tls.rpc"  # written below, with the command's own tokens and a client_ca
+        region = cls.enterClassContext(cluster.Cluster(BUILD, cls.folder, limits, 1, omit=own, doors=["rpc"]))
         cls.node = region.nodes[0]
         for name in "node", "client":
             subprocess.run(f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} "
@@ -27,10 +29,8 @@ class Credentials(unittest.TestCase):
         pathlib.Path(cls.folder, "tokens").write_text("# no end of line")
         cls.tokens = {role: cls.headroom("token", "new", role, role, "--append", "tokens").stdout.strip()
                       for role in ("check", "admin")}
-        cls.node.write(join=[])
-        with open(cls.node.file, "a", encoding="utf-8") as file:
-            file.write("auth: {tokens_file: tokens}\n"
-                       "tls: {rpc: {certificate: node.pem, key: node.key, client_ca: client.pem}}\n")
+        cls.node.write(join=[], more="auth: {tokens_file: tokens}\n"
+                                     "tls: {rpc: {certificate: node.pem, key: node.key, client_ca: client.pem}}")
         cls.node.start()
 
     @classmethod
@@ -39,9 +39,8 @@ class Credentials(unittest.TestCase):
 
     @classmethod
     def headroom(cls, *arguments, **environment):
-        address = f"{cls.node.host}:{cls.node.rpc_port}"
         return subprocess.run([f"{BUILD}/headroom", *arguments], cwd=cls.folder, capture_output=True, text=True,
-                              env={**os.environ, "HEADROOM_NODE": address, **environment}, check=False)
+                              env={**os.environ, "HEADROOM_NODE": cls.node.address, **environment}, check=False)
 
     def assert_fails(self, result, status, words):
         self.assertEqual(result.returncode, status, result)

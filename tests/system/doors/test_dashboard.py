@@ -41,7 +41,7 @@ class Reader:
 
 class Dashboard(doors.Case):
     def test_any_node_has_the_exact_figures_of_the_region(self):
-        nodes = self.nodes(size=3, limits=LIMITS, more="safe_attributes: [route]")
+        nodes = self.nodes(size=3, limits=LIMITS, more="safe_attributes: [route]", deadline=cluster.COUNTING_DEADLINE)
         nodes[0].cluster.start()
         checks = [("check", case.check({"user": f"customer-{i}", "route": "/a"})) for i in range(10)]
         checks += [("check", case.check({"team": f"customer-{i}", "ip": "customer"})) for i in range(10)]
@@ -79,7 +79,8 @@ class Dashboard(doors.Case):
             self.assertTrue(any("degraded" in answer for answer in answers))
             admitted = sum(answer["allowed"] for answer in answers)
             wanted[name] = [admitted, 100 - admitted, 0]
-        nodes[0].http_port = doors.port(nodes[0], "http")
+            if name != "deny":
+                self.assertTrue(any(answer["allowed"] and "degraded" in answer for answer in answers), name)
         samples = scrape.Samples(nodes[:1])
         for name, (admitted, denied, _) in wanted.items():
             counted = [samples.sum("decisions_total", limit=name, result=result) for result in ("allowed", "denied")]
@@ -89,7 +90,7 @@ class Dashboard(doors.Case):
         self.assertEqual({name: reader.sum(name) for name in wanted}, wanted)
 
     def test_data_needs_the_role_read_and_files_need_none(self):
-        node = self.node(has_auth=True)
+        node = self.node()
         for role, status in ((None, 401), ("check", 403), ("read", 200), ("admin", 200)):
             client = self.closing(doors.Http(node, "http", TOKENS.get(role)))
             self.assertEqual(client.ask(f"{ACTIVITY}0").status, status)
@@ -102,9 +103,10 @@ class Dashboard(doors.Case):
         self.assertEqual([api.ask(path).status for path in ("/", "/dashboard/main.js", f"{ACTIVITY}0")], [404] * 3)
 
     def test_changes_need_the_role_admin_and_the_pages_origin(self):
-        node = self.node(has_auth=True, limits=LIMITS)
+        node = self.node(limits=LIMITS)
         reset = {**doors.CHECK, "limits": ["day"]}
-        clients = {role: self.closing(doors.Http(node, "http", TOKENS.get(role))) for role in (None, *TOKENS)}
+        clients = {role: self.closing(doors.Http(node, "http", TOKENS.get(role)))
+                   for role in (None, "check", "read", "admin")}
         node.ask("check", **doors.CHECK)
         self.assertEqual([json.loads(client.ask("/dashboard/access").text) for client in clients.values()],
                          ["not_admin"] * 3 + ["admin"])
@@ -134,7 +136,7 @@ class Dashboard(doors.Case):
             *[("throttle", {"key": "k", "rate": "1/day"})] * 4,
             *[("check", case.check({"token": "customer"}))] * 3,
             *(("check", case.check({"org": f"at-{used}"}, used)) for used in (7, 8, 9))])
-        command = [f"{case.OPTIONS.build}/headroom", "top", "--once", "--node", f"{node.host}:{node.rpc_port}"]
+        command = [f"{case.OPTIONS.build}/headroom", "top", "--once", *node.options()]
         top = subprocess.run(command, capture_output=True, text=True, check=True, env={}).stdout
         self.assertRegex(re.sub(" +", " ", top), r"""(?s)counter \(sampled\) [^\n]*
 ip=192.0.2.1 user=# \d+ \d+ 0 by-ip

@@ -14,9 +14,12 @@ GRPC_UNKNOWN = 2
 
 class Conformance(unittest.TestCase):
     def each_case(self, check):
-        for case in sorted(pathlib.Path(RECORDINGS, "envoy").iterdir()):
+        cases = sorted(pathlib.Path(RECORDINGS, "envoy").iterdir())
+        self.assertTrue(cases)
+        for case in cases:
             files = {path.name: path.read_text(encoding="utf-8") for path in (case / "config").iterdir()}
             calls = [json.loads(line) for line in (case / "calls.jsonl").read_text(encoding="utf-8").splitlines()]
+            self.assertTrue(calls, case)
             with self.subTest(case.name), running(BUILD, files) as doors:
                 check(doors.nodes[0], calls)
 

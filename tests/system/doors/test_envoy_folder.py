@@ -6,7 +6,8 @@ import subprocess
 import tempfile
 import unittest
 
-from envoy_nodes import Doors, brief, build_folder, fetch, post_json, request, running, until
+from envoy_nodes import Doors, brief, build_folder, post_json, request, running, until
+import scrape
 
 BUILD = build_folder()
 
@@ -80,7 +81,7 @@ class Reload(unittest.TestCase):
         with running(BUILD, {"app.yaml": text}) as doors:
             node = doors.nodes[0]
             self.assertEqual([ask(node, 'user=a"b') for _ in range(3)], ["OK: 1/2", "OK: 0/2", "OK: 0/2"])
-            page = fetch(node, "GET", "/metrics", port=node.http_port)[2]
+            page = scrape.text(node)
             for result, hits in (("ok", 2), ("shadow_over_limit", 1)):
                 self.assertIn(f'headroom_envoy_hits_total{{domain="app",descriptor="user=a%22*",result="{result}"}} '
                               f"{hits}\n", page)

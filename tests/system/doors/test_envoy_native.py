@@ -8,8 +8,10 @@ import re
 import struct
 import unittest
 
-from envoy_nodes import build_folder, connect, descriptor, fetch, request, running, until
+from envoy_nodes import build_folder, connect, descriptor, request, running, until
+import cluster
 import grpc_wire as wire
+import scrape
 
 BUILD = build_folder()
 SEED = 30
@@ -49,6 +51,7 @@ HITS = [0, 1, 99, 200, 401, 999, 1000, 10**9, 2**53, 2**64 - 1]
 def shrink_pools(doors):
     for file in (pathlib.Path(node.file) for node in doors.nodes):
         text = file.read_text(encoding="utf-8")
+        assert "counters: 20k" in text
         file.write_text(text.replace("counters: 20k", "counters: 2k, replies: 1000"), encoding="utf-8")
 
 
@@ -95,7 +98,8 @@ class Case(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.doors = cls.enterClassContext(running(BUILD, {"folder.yaml": FOLDER}, prepare=cls.prepare, limits=LIMITS,
-                                                  size=3, workers=2, envoy="native_domains: [native]"))
+                                                  size=3, workers=2, envoy="native_domains: [native]",
+                                                  deadline=cluster.COUNTING_DEADLINE))
         stack = cls.enterClassContext(contextlib.ExitStack())
         cls.connections = [stack.enter_context(connect(node)) for node in cls.doors.nodes]
 
@@ -160,7 +164,7 @@ class Hits(Case):
 
         def holds_a_block():
             units.extend(len(client.ask_all([("check", {"attributes": {"shared": "hot"}})] * 100)) for _ in range(30))
-            return re.search(r"\nheadroom_hot_blocks [1-9]", fetch(holder, "GET", "/metrics", port=holder.http_port)[2])
+            return re.search(r"\nheadroom_hot_blocks [1-9]", scrape.text(holder))
 
         for other, hits in (("group=none", 7), ("group=none", 0), ("headroom=charge", 600)):
             until("the counter is hot", holds_a_block)
@@ -180,6 +184,7 @@ class Hits(Case):
         connection = self.connections[0]
         for name, headers, spent in (("ed", {"headroom-id": "cancelled"}, 1), ("flo", {}, 2)):
             stream, message = connection.new_stream(), wire.encode_request(request("native", f"user={name}"))
+            headers |= connection.headers
             connection.send(wire.header_frames(stream, wire.call_headers(wire.SHOULD_RATE_LIMIT, **headers)) +
                             wire.data_frames(stream, wire.prefixed(message)) +
                             wire.frame(wire.RST_STREAM, 0, stream, struct.pack(">I", wire.CANCEL)))

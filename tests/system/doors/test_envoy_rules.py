@@ -3,7 +3,8 @@ import contextlib
 import time
 import unittest
 
-from envoy_nodes import brief, build_folder, connect, descriptor, fetch, post_json, request, running, timeless
+from envoy_nodes import brief, build_folder, connect, descriptor, post_json, request, running, timeless
+import cluster
 
 BUILD = build_folder()
 
@@ -84,7 +85,8 @@ def setUpModule():
     files = {f"{name}.yaml": CONFIG.replace("DOMAIN", name) for name in ("grpc", "json")}
     files["empty.yaml"] = "domain: No rules/v2\ndescriptors: []\n"
     doors = unittest.enterModuleContext(running(BUILD, files, limits=LIMITS, size=3, workers=2,
-                                                envoy="native_domains: [native-grpc, native-json]"))
+                                                envoy="native_domains: [native-grpc, native-json]",
+                                                deadline=cluster.COUNTING_DEADLINE))
 
 
 class Rules:
@@ -337,12 +339,13 @@ class OverJson(Rules, unittest.TestCase):
                             (head + '[{}], "priority": 2}', 'unknown field "priority"'),
                             ('{"domain": "json"}', "no descriptors"), ('{"descriptors": [{}]}', "domain"),
                             (head + '[{}], "hitsAddend": 4294967296}', "hits_addend must be a whole number")]:
-            status, _, text = fetch(doors.nodes[0], "POST", "/json", body)
-            self.assertEqual(status, 400, body)
-            self.assertIn(cause, text)
+            response = doors.nodes[0].fetch("/json", body, door="api")
+            self.assertEqual(response.status, 400, body)
+            self.assertIn(cause, response.text)
 
     def test_healthcheck(self):
-        self.assertEqual(fetch(doors.nodes[0], "GET", "/healthcheck")[::2], (200, "OK"))
+        response = doors.nodes[0].fetch("/healthcheck", door="api")
+        self.assertEqual((response.status, response.text), (200, "OK"))
 
 
 if __name__ == "__main__":

@@ -7,7 +7,8 @@ import time
 import unittest
 import unittest.mock
 
-from envoy_nodes import brief, build_folder, descriptor, fetch, post_json, request, running, until
+from envoy_nodes import brief, build_folder, descriptor, post_json, request, running, until
+import scrape
 
 BUILD = build_folder()
 CONFIG = """domain: app
@@ -49,7 +50,7 @@ class Switches(unittest.TestCase):
         self.assertEqual([brief(self.ask(*entries.split())) for entries, _ in steps], [answer for _, answer in steps])
 
     def metrics(self):
-        page = fetch(self.node, "GET", "/metrics", port=self.node.http_port)[2]
+        page = scrape.text(self.node)
         return {name: int(value)
                 for name, value in re.findall(r"^((?:ratelimit_|headroom_envoy).*) (\d+)$", page, re.M)}
 

@@ -7,7 +7,7 @@ import signal
 import time
 import unittest
 
-from http_node import NodeCase, cluster, request
+from http_node import TOKENS, NodeCase, cluster, request
 
 HOURLY = "algorithm: sliding_log, rate: 2/h"
 MANUAL = pathlib.Path(__file__).resolve().parents[3] / "docs/reference/http.md"
@@ -18,6 +18,7 @@ def auth(headers=(), target="/v1/auth", method="GET"):
 
 
 class Defaults(NodeCase):
+    DEADLINE = cluster.COUNTING_DEADLINE
     LIMITS = f"""rules:
   - {{name: closed, when: {{path: /closed}}, action: deny}}
 limits:
@@ -92,7 +93,8 @@ limits:
     def test_the_request_line_comes_from_headers_or_from_below(self):
         forwarded = {"X-Forwarded-Method": "put", "X-Forwarded-Host": "Shop.Example.:443", "X-Forwarded-Uri": "//cart"}
         forged = b"X-Forwarded-Uri: /other\r\nX-Forwarded-Method: GET\r\nX-Forwarded-Host: other\r\n"
-        below = b"PUT /v1/auth/%63art?\xff HTTP/1.1\r\nHost: shop.example\r\n" + forged + b"\r\n"
+        token = f"X-Headroom-Token: {TOKENS['check']}\r\n".encode()
+        below = b"PUT /v1/auth/%63art?\xff HTTP/1.1\r\nHost: shop.example\r\n" + token + forged + b"\r\n"
         for data in (auth(forwarded), below):
             self.assertIn('"line"', self.send(data).headers["RateLimit"])
 
@@ -126,6 +128,7 @@ limits:
 
 
 class Sources(NodeCase):
+    DEADLINE = cluster.COUNTING_DEADLINE
     LIMITS = """limits:
   - {name: per-key, key: [api_key], rate: 100/366d, amount: {from: own, max: 1k},
      penalty: {within: 1h, on_status: [401], steps: [{after: 1, do: block, for: 1h}]}}
@@ -166,6 +169,7 @@ class Sources(NodeCase):
 
 
 class Unused(NodeCase):
+    DEADLINE = cluster.COUNTING_DEADLINE
     LIMITS = f"""limits:
   - {{name: session, key: [sid], when: {{path: /cart}}, {HOURLY}}}
   - {{name: reads, when: {{method: GET, path: /read}}, {HOURLY}}}
@@ -186,6 +190,7 @@ class Unused(NodeCase):
 
 
 class Configured(NodeCase):
+    DEADLINE = cluster.COUNTING_DEADLINE
     LIMITS = f"""limits:
   - {{name: per-user, key: [user], {HOURLY}}}
   - {{name: slot, when: {{path: /slot}}, algorithm: concurrency, slots: 1, ttl: 1h}}
@@ -230,6 +235,7 @@ class Manual(NodeCase):
 
 
 class Stopping(NodeCase):
+    DEADLINE = cluster.COUNTING_DEADLINE
     LIMITS = "limits: [{name: slow, algorithm: leaky_bucket, rate: 1/m, burst: 5}]\n"
     MORE = "api: {max_delay: 1m}\n"
 

@@ -1,15 +1,19 @@
 """The gRPC door as a transport: health, tokens, bounds, floods and draining."""
 import contextlib
-import hashlib
+import functools
 import signal
 import re
-import socket
+import ssl
 import struct
 import unittest
 
-from envoy_nodes import brief, build_folder, connect, fetch, post_json, request, running
+from door_clients import Http
+from envoy_nodes import brief, build_folder, connect, request, running
+import grpc_wire
+import scrape
+from credentials import TOKENS
 from grpc_wire import (ACK, CANCEL, CONTINUATION, DATA, ENHANCE_YOUR_CALM, HEADERS, NO_ERROR, PING, PRIORITY,
-                       REFUSED_STREAM, RST_STREAM, SETTINGS, SHOULD_RATE_LIMIT, WINDOW_MAX, WINDOW_UPDATE, call_headers,
+                       REFUSED_STREAM, RST_STREAM, SETTINGS, SHOULD_RATE_LIMIT, WINDOW_MAX, WINDOW_UPDATE,
                        data_frames, decode_response, encode_request, field, frame, header_block, header_frames,
                        prefixed)
 
@@ -21,6 +25,8 @@ SERVING, NOT_SERVING = field(1, 1), field(1, 2)
 INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED, RESOURCE_EXHAUSTED = 3, 5, 7, 8
 UNIMPLEMENTED, INTERNAL, UNAVAILABLE, UNAUTHENTICATED = 12, 13, 14, 16
 TOO_MANY_HEADERS = {f"h{i}": "" for i in range(16000)}
+
+call_headers = functools.partial(grpc_wire.call_headers, authorization=f"Bearer {TOKENS['check']}")
 
 
 def message_of(user):
@@ -154,7 +160,7 @@ class OneNode(unittest.TestCase):
 
     def assert_ended(self, flood, error_code=ENHANCE_YOUR_CALM):
         with connect(self.node) as connection:
-            with contextlib.suppress(ConnectionError):
+            with contextlib.suppress(ConnectionError, ssl.SSLEOFError):
                 connection.send(flood)
             while connection.receive() is not None:
                 pass
@@ -185,15 +191,15 @@ class OneNode(unittest.TestCase):
                 self.assert_ended(flood)
 
     def test_another_protocol_is_turned_away(self):
-        with socket.create_connection((self.node.host, self.node.grpc_port), 30) as plain:
-            plain.sendall(b"GET / HTTP/1.1\r\nHost: headroom\r\n\r\n")
-            self.assertLess(len(plain.makefile("rb").read()), 100)
+        with self.node.connect("grpc") as other:
+            other.sendall(b"GET / HTTP/1.1\r\nHost: headroom\r\n\r\n")
+            self.assertLess(len(other.makefile("rb").read()), 100)
 
 
 class Refusals(unittest.TestCase):
     def test_they_are_counted_and_logged_once_a_minute(self):
         def errors(code):
-            page = fetch(node, "GET", "/metrics", port=node.http_port)[2]
+            page = scrape.text(node)
             return sum(map(int, re.findall(f'^headroom_errors_total{{code="{code}"}} (.*)$', page, re.MULTILINE)))
 
         with running(BUILD, FILES) as doors, connect(node := doors.nodes[0]) as connection:
@@ -229,31 +235,27 @@ class Drain(unittest.TestCase):
 
 class Tokens(unittest.TestCase):
     def test_each_call_has_the_role_of_its_own_token(self):
-        def write_tokens(doors):
-            (doors.folder / "tokens").write_text("".join(
-                f"{role} {role} {hashlib.sha256(f'secret-{role}'.encode()).hexdigest()}\n"
-                for role in ("check", "read", "admin")), encoding="ascii")
-
-        with running(BUILD, FILES, prepare=write_tokens, more="auth: {tokens_file: tokens}") as doors:
+        rows = [(f"Bearer {TOKENS['check']}", 0, 200), (None, UNAUTHENTICATED, 401),
+                (f"bearer {TOKENS['admin']}", 0, 200), ("Bearer wrong", UNAUTHENTICATED, 401),
+                (f"Bearer {TOKENS['read']}", PERMISSION_DENIED, 403), ("Bearer " + "x" * 9000, UNAUTHENTICATED, 401)]
+        with running(BUILD, FILES) as doors:
             node = doors.nodes[0]
-            with connect(node) as connection:
+            with connect(node, role=None) as connection, contextlib.closing(Http(node, token=None)) as api:
                 for domain in ("app", "unknown"):
-                    for token, code, status in [("Bearer secret-check", 0, 200), (None, UNAUTHENTICATED, 401),
-                                                ("bearer secret-admin", 0, 200), ("Bearer wrong", UNAUTHENTICATED, 401),
-                                                ("Bearer secret-read", PERMISSION_DENIED, 403),
-                                                ("Bearer " + "x" * 9000, UNAUTHENTICATED, 401)]:
+                    for token, code, status in rows:
                         headers, message = {"authorization": token} if token else {}, request(domain, "user=a")
                         reply = connection.call(SHOULD_RATE_LIMIT, encode_request(message), **headers)
-                        self.assertEqual((reply.status, post_json(node, message, **headers)[0]), (code, status), token)
+                        response = api.ask("/json", message, **headers)
+                        self.assertEqual((reply.status, response.status), (code, status), token)
                 anonymous, known = connection.new_stream(), connection.new_stream()
-                headers, body = call_headers(SHOULD_RATE_LIMIT), prefixed(message_of("b"))
+                headers, body = grpc_wire.call_headers(SHOULD_RATE_LIMIT), prefixed(message_of("b"))
                 connection.send(header_frames(anonymous, headers) +
-                                header_frames(known, {**headers, "authorization": "Bearer secret-check"}) +
+                                header_frames(known, call_headers(SHOULD_RATE_LIMIT)) +
                                 data_frames(known, body) + data_frames(anonymous, body))
                 self.assertEqual(connection.wait(known).status, 0)
                 self.assertEqual(connection.wait(anonymous).status, UNAUTHENTICATED)
                 self.assertEqual(connection.call(CHECK, b"").messages, [SERVING])
-            self.assertNotIn("secret-", node.read_log())
+            self.assertNotIn("hr_", node.read_log())
 
 
 if __name__ == "__main__":

@@ -2,14 +2,13 @@
 
     python3 test_http_api.py BUILD"""
 import email.utils
-import hashlib
 import json
 import pathlib
 import re
 import time
 import unittest
 
-from http_node import NodeCase, call, cluster, request
+from http_node import TOKENS, NodeCase, call, cluster, request
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 LIMITS = """limits:
@@ -19,6 +18,7 @@ LIMITS = """limits:
 
 
 class Api(NodeCase):
+    DEADLINE = cluster.COUNTING_DEADLINE
     LIMITS = LIMITS
 
     def remaining(self, key):
@@ -73,7 +73,8 @@ class Api(NodeCase):
                 (call("check", **{'a"\\\r\n': 1}), 400, 'unknown key "a"\\??"'),
                 (call("limits.get", name="none"), 404, "no limit of that name"),
                 (call("peer"), 404, "no such method"),
-                (call("limits.delete", name="per-key"), 403, ""),
+                (request("POST", "/v1/limits.delete", {"Authorization": f"Bearer {TOKENS['check']}"},
+                         b'{"name": "per-key"}', has_token=False), 403, ""),
                 (request("GET", "/v1/check"), 405, "POST"),
                 (request("POST", "/readyz"), 405, "GET"),
                 (request("GET", "/nothing"), 404, "no such path"),
@@ -178,27 +179,24 @@ class Api(NodeCase):
 
 class Tokens(NodeCase):
     LIMITS = LIMITS
-    MORE = "auth: {tokens_file: tokens}\n"
-    FILES = {"tokens": "".join(f"{role} {role} {hashlib.sha256(role.encode()).hexdigest()}\n"
-                               for role in ("check", "read", "admin"))}
 
     def test_a_token_holds_for_one_request(self):
         connection = self.connect()
-        for token, status in [("bearer read", 200), (None, 401), ("Bearer check", 403), ("Bearer wrong", 401),
-                              ("Bearer admin", 200), ("Basic admin", 401)]:
-            response = connection.send(request("POST", "/v1/status", {"Authorization": token} if token else {})).read()
+        for token, status in [("bearer {read}", 200), (None, 401), ("Bearer {check}", 403), ("Bearer wrong", 401),
+                              ("Bearer {admin}", 200), ("Basic {admin}", 401)]:
+            headers = {"Authorization": token.format(**TOKENS)} if token else {}
+            response = connection.send(request("POST", "/v1/status", headers, has_token=False)).read()
             self.assertEqual((response.status, "WWW-Authenticate" in response.headers), (status, status == 401))
 
     def test_forward_auth_has_its_own_header(self):
-        self.assertEqual(self.send(request("GET", "/v1/auth", {"Authorization": "Bearer check"})).status, 401)
-        headers = {"Authorization": "Bearer user", "X-Headroom-Token": "check"}
-        self.assertEqual(self.send(request("GET", "/v1/auth", headers)).status, 200)
+        for headers, status in [({"Authorization": f"Bearer {TOKENS['check']}"}, 401),
+                                ({"Authorization": "Bearer user", "X-Headroom-Token": TOKENS["check"]}, 200)]:
+            self.assertEqual(self.send(request("GET", "/v1/auth", headers, has_token=False)).status, status)
 
     def test_an_admin_changes_limits(self):
-        admin = {"Authorization": "Bearer admin"}
-        self.result("limits.put", admin, name="new", key=["user"], algorithm="fixed_window", rate="3/h")
-        self.assertEqual(self.result("limits.get", admin, name="new")["key"], ["user"])
-        self.assertEqual(self.result("limits.delete", admin, name="new"), {"deleted": True})
+        self.result("limits.put", name="new", key=["user"], algorithm="fixed_window", rate="3/h")
+        self.assertEqual(self.result("limits.get", name="new")["key"], ["user"])
+        self.assertEqual(self.result("limits.delete", name="new"), {"deleted": True})
 
 
 if __name__ == "__main__":

@@ -33,7 +33,7 @@ def incidents(node, cause=None):
 class Incidents(doors.Case):
     def headroom(self, node, *arguments):
         program = os.path.abspath(f"{case.OPTIONS.build}/headroom")
-        return subprocess.run([program, *arguments, "--node", f"{node.host}:{node.rpc_port}"], cwd=self.folder,
+        return subprocess.run([program, *arguments, *node.options()], cwd=self.folder,
                               capture_output=True, text=True, check=False, env={}, timeout=120)
 
     def await_run(self, node, arguments, status, **wanted):
@@ -48,24 +48,27 @@ class Incidents(doors.Case):
         return result
 
     def spend(self, node, cost):
+        client = self.closing(node.client())
         for customer in CUSTOMERS:
-            self.assertTrue(node.ask("charge", attributes={"customer": customer}, cost=cost)["charged"])
+            self.assertTrue(client.ask("charge", attributes={"customer": customer}, cost=cost)["charged"])
 
     def test_the_billing_run_of_the_guide_after_a_crash(self):
-        nodes = first, second, victim = self.nodes(size=3, limits=LIMITS, more="chaos: true")
+        nodes = first, second, victim = self.nodes(size=3, limits=LIMITS, more="chaos: true",
+                                                   deadline=cluster.COUNTING_DEADLINE)
         region = first.cluster.start()
         pathlib.Path(self.folder, "customers.csv").write_text("\n".join(["Customer", *CUSTOMERS]))
         plain = [argument for argument in RUN if argument != "--previous"]
         self.await_run(first, RUN, 1, previous="", accuracy="",
                        note="unknown: the limit has no keep_previous or did not keep the last period")
 
-        def month_end_ms(node, customer):
-            return node.ask("usage", attributes={"customer": customer})["limits"][0]["reset_after_ms"]
+        def month_end_ms(client, customer):
+            return client.ask("usage", attributes={"customer": customer})["limits"][0]["reset_after_ms"]
 
-        left_ms = month_end_ms(first, "c0")
+        clients = [self.closing(node.client()) for node in nodes]
+        left_ms = month_end_ms(clients[0], "c0")
         set_clocks(nodes, left_ms - (40 if left_ms > 18 * DAY_MS else 55) * DAY_MS)  # to another day of the month
         cluster.until("it is last month", lambda: all(
-            abs(month_end_ms(node, customer) - left_ms) > DAY_MS for node in nodes for customer in CUSTOMERS))
+            abs(month_end_ms(client, customer) - left_ms) > DAY_MS for client in clients for customer in CUSTOMERS))
         self.spend(first, 1300)
         set_clocks(nodes, 0)
         result = self.await_run(first, RUN, 0, previous="1300", note="", accuracy="exact")

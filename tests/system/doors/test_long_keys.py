@@ -9,7 +9,7 @@ import tempfile
 import unittest
 import urllib.parse
 
-from http_node import BUILD, NodeCase, request
+from http_node import BUILD, NodeCase, cluster, request
 
 
 def long_key(ending):
@@ -17,6 +17,7 @@ def long_key(ending):
 
 
 class LongKeys(NodeCase):
+    DEADLINE = cluster.COUNTING_DEADLINE
     LIMITS = f"""lists: {{banned: []}}
 rules:
   - {{name: ban, when: {{api_key: {{in: banned}}}}, action: deny}}
@@ -32,9 +33,8 @@ limits:
         return tuple(int(headers[name].split(";")[1][2:]) for name in ("RateLimit-Policy", "RateLimit"))
 
     def command(self, *arguments, stdin=""):
-        return subprocess.run([os.path.join(BUILD, "headroom"), *arguments, "--timeout", "30s", "--node",
-                               f"{self.node.host}:{self.node.rpc_port}"], input=stdin, stdout=subprocess.PIPE,
-                              text=True, check=True).stdout
+        return subprocess.run([os.path.join(BUILD, "headroom"), *arguments, "--timeout", "30s", *self.node.options()],
+                              input=stdin, stdout=subprocess.PIPE, text=True, check=True).stdout
 
     def test_the_commands(self):
         key, other = long_key("a"), long_key("b")

@@ -40,14 +40,13 @@ PIECES = [b"/", b"\\", b"..", b".", b";", b"%2F", b"%5c", b"%2e", b"%25", b"%", 
           b"\x01", b"x" * 2000, b"http://h", b"*", *ROUTES]
 METHODS = [b"GET", b"POST", b"HEAD", b"OPTIONS", b"CONNECT", b"PRI", b"brew", b"M" * 2000]
 NAMES = [b"X-Api-Key", b"X_Api_Key", b"X-Items", b"X.Items", b"X-Day", b"X-Forwarded-For", b"X-Forwarded-Host",
-         b"Origin", b"Authorization", b"X-Headroom-Token", b"X-Headroom-Status", b"Sec-Fetch-Site", b"Upgrade",
-         b"Expect", b"TE"]
+         b"Origin", b"Authorization", b"X-Headroom-Status", b"Sec-Fetch-Site", b"Upgrade", b"Expect", b"TE"]
 VALUES = [b"", b"0", b"1", b"31", b"32", b"-1", b"1.5", b"1e9", b"9007199254740991", b"9" * 40, b"x", b"\xff\xfe",
           b"\x7f", b"k" * 7000, b"cross-site", b"100-continue", b"Bearer x", b"1.2.3.4, ::1", b"[", b"," * 3000]
 
 
 def odd_request(dice):
-    """Its head's lines are ones that a proxy would pass on."""
+    """Its head's lines are ones that a proxy would pass on. It replaces an end user's X-Headroom-Token."""
     path = dice.choice(ROUTES) + b"".join(dice.choices(PIECES, k=dice.choice([0, 0, 0, 1, 2, 6])))
     headers = [(b"X-Api-Key", b"key-%d" % dice.randrange(10000))] * dice.choice([0, 1, 1, 1])
     headers += [(dice.choice(NAMES), dice.choice(VALUES)) for _ in range(dice.randrange(4))]
@@ -68,15 +67,17 @@ class NoOutage(unittest.TestCase):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         self.region = self.enterContext(cluster.Cluster(BUILD, folder, LIMITS, workers=2, deadline=deadline))
         for node in self.region.nodes:
+            node.write(more=API)
             file = pathlib.Path(node.file)
-            lines = re.sub("memory: .*", MEMORY, file.read_text().replace(", call_deadline: None", ""))
-            file.write_text(lines.replace("listen: {", f'listen: {{api: "{node.host}:{node.rpc_port + 2000}", ') + API)
+            lines, count = re.subn("memory: .*", MEMORY, file.read_text())
+            self.assertEqual(count, 1)
+            file.write_text(lines)
         self.region.start()
 
     def ask(self, requests, client=0, together=8):
         """The responses, over one connection. A closed connection or a timeout raises."""
         node, responses = self.region.nodes[client % len(self.region.nodes)], []
-        connection = Connection(node.host, node.rpc_port + 2000)
+        connection = Connection(node)
         try:
             for start in range(0, len(requests), together):
                 batch = requests[start:start + together]
@@ -109,7 +110,7 @@ class NoOutage(unittest.TestCase):
         self.fail(f"{path} has not filled a pool")
 
     def test_odd_requests_before_and_after_every_pool_is_full(self):
-        self.start(deadline="5s")  # On a busy machine the fallback would decide some of the known keys.
+        self.start(deadline=cluster.COUNTING_DEADLINE)
         statuses = collections.Counter(one.status for one in self.ask_at_once(odd_request, 400))
         self.assertEqual(set(statuses), {200, 400, 403, 429}, statuses)
         known = [keyed("/login", "known")]
@@ -126,6 +127,7 @@ class NoOutage(unittest.TestCase):
         self.start()
         for path in ("/spent", "/shared"):
             responses = self.ask_at_once(lambda dice, path=path: keyed(path, dice.randrange(100)), 800)
+            self.assertEqual({one.status for one in responses}, {200, 429})
             denials = [one for one in responses if one.status == 429]
             self.assertEqual({one.json()["decided_by"] for one in denials}, {path[1:]})
             self.assertTrue(all(one.headers["Retry-After"] for one in denials))

@@ -4,9 +4,9 @@ import re
 import socket
 
 import door_clients as doors
-from door_clients import ALLOWED, DOORS, case
+from door_clients import ALLOWED, DOORS, TOKENS, case
 
-H = "Host: a\r\n"
+H = f"Host: a\r\nAuthorization: Bearer {TOKENS['read']}\r\n"
 LIVE = f"GET /livez HTTP/1.1\r\n{H}"
 OTHER = f"GET /a HTTP/1.1\r\n{H}\r\n"
 POST = f"POST /livez HTTP/1.1\r\n{H}"
@@ -42,7 +42,7 @@ ROWS = [
     (f"{LIVE}Connection: close\t\r\n\r\n", [200]),
     (f"{LIVE}\t\r\nContent-Length: 3\r\n\r\nabc", [400]),
     ("GET /livez HTTP/1.1\r\n\r\n", [400]),
-    (f"{LIVE}{H}\r\n", [400]),
+    (f"{LIVE}Host: a\r\n\r\n", [400]),
     ("GET /livez HTTP/1.1\r\nHosts: a\r\nXHost: b\r\nHos: c\r\n\r\n", [400]),
     ("GET /livez HTTP/1.1\r\nhOsT: a\r\n\r\n", [200, 404]),
     (f"GET /livez HTTP/2.0\r\n{H}\r\n", [505]),
@@ -66,7 +66,7 @@ ROWS = [
 def exchange(node, text):
     with doors.connect(node, "http") as connection:
         connection.sendall(text.encode("latin-1"))
-        connection.shutdown(socket.SHUT_WR)
+        socket.socket.shutdown(connection, socket.SHUT_WR)  # its own method would also stop decrypting
         return doors.read_to_end(connection).decode()
 
 
@@ -74,7 +74,7 @@ class OperatorPort(doors.Case):
     def test_each_row_is_answered_as_told(self):
         node = self.node()
         for text, statuses in ROWS:
-            with self.subTest(text[:70]):
+            with self.subTest(text.replace(H, "")[:70]):
                 answers = exchange(node, text + OTHER)
                 self.assertEqual([int(one) for one in re.findall(r"HTTP/1\.1 (\d{3}) ", answers)], statuses)
         self.assertRegex(exchange(node, f"{LIVE}\r\n"), r"(?s)Cache-Control: no-store\r\n.*\r\nok\n$")
@@ -88,16 +88,21 @@ class OperatorPort(doors.Case):
     def test_a_port_in_use_is_told(self):
         for door in DOORS[1:]:
             node, = self.nodes()
-            with socket.create_server((node.host, doors.port(node, door)), reuse_port=True):
+            with socket.create_server((node.host, node.port(door)), reuse_port=True):
                 self.assertIn(f"Address already in use (listen.{door} {node.host}:", doors.failed_start(node))
 
     def test_scrapes_beside_load_and_changes_count_every_door(self):
+        def requests(door):
+            return doors.metric(node, f'headroom_listener_requests_total{{listener="{door}"}}')
+
         node, rounds = self.node(workers=3), 150
+        admin = self.closing(node.client())
+        before = requests("rpc")
         clients = [self.closing(doors.client(node, door)) for door in ("rpc", "api", "grpc", "redis") * 2]
 
         def change_limits():
             for i in range(20):
-                node.ask("limits.put", name=f"a{i}", key=["other"], rate="1/day")
+                admin.ask("limits.put", name=f"a{i}", key=["other"], rate="1/day")
 
         with concurrent.futures.ThreadPoolExecutor(12) as pool:
             loads = [pool.submit(lambda one=one: all(one.works() for _ in range(rounds))) for one in clients]
@@ -106,9 +111,9 @@ class OperatorPort(doors.Case):
         self.assertTrue(all(load.result() for load in loads))
         self.assertTrue(all(scrape.result() == sorted(scrape.result()) for scrape in scrapes))
         self.assertEqual(doors.metric(node, ALLOWED), 4 * rounds)
-        for door, more in (("rpc", 20), ("api", 0), ("grpc", 0), ("redis", 0)):
-            requests = doors.metric(node, f'headroom_listener_requests_total{{listener="{door}"}}')
-            self.assertEqual(requests, 2 * rounds + more)
+        logins = 2
+        for door, more in (("rpc", before + logins + 20), ("api", 0), ("grpc", 0), ("redis", logins)):
+            self.assertEqual(requests(door), 2 * rounds + more, door)
 
 
 if __name__ == "__main__":

@@ -93,7 +93,7 @@ class Privacy(Case):
         grpc, redis = self.closing(Grpc(node, token)), self.closing(Redis(node, token))
         for domain, key in [("shop", "user"), ("native", "api_key"), (MARK, "user")] * 3:
             request = {"domain": domain, "descriptors": [{"entries": [{"key": key, "value": MARK}]}]}
-            call = grpc.call(grpc_wire.SHOULD_RATE_LIMIT, grpc_wire.encode_request(request), **grpc.headers)
+            call = grpc.call(grpc_wire.SHOULD_RATE_LIMIT, grpc_wire.encode_request(request))
             self.assertEqual(call.status, 0)
             api.ask("/json", request)
         for words in ["CL.THROTTLE", MARK, "0", "1", "3600"], ["CL.THROTTLE", MARK, MARK], ["DEL", MARK], [MARK]:
@@ -119,13 +119,11 @@ class Privacy(Case):
         return {f"{node.name} {where}": text.encode() for where, text in shown.items()}
 
     def test_only_safe_values_are_found(self):
-        nodes = self.nodes(2, has_auth=True, limits=LIMITS, more=NODE)
+        nodes = self.nodes(2, limits=LIMITS, more=NODE, deadline=cluster.COUNTING_DEADLINE)
         folder = pathlib.Path(nodes[0].cluster.folder)
         (folder / "envoy").mkdir()
         (folder / "envoy" / "shop.yaml").write_text(ENVOY)
-        for node in nodes:
-            node.start()
-        nodes[0].cluster.settle()
+        nodes[0].cluster.start()
         shown = {}
         for node in nodes:
             self.use_every_door(node)

@@ -8,7 +8,7 @@ import tempfile
 import time
 import unittest
 
-from redis_node import Client, Error, cluster, encode, open_door
+from redis_node import DOORS, Client, Error, cluster, encode
 
 BUILD = sys.argv.pop(1)
 RECORDINGS = os.environ.get("HEADROOM_RECORDINGS")
@@ -29,9 +29,8 @@ class Redis(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         folder = cls.enterClassContext(tempfile.TemporaryDirectory())
-        cls.region = cls.enterClassContext(cluster.Cluster(BUILD, folder, LIMITS, deadline="5s"))
-        for node in cls.region.nodes:
-            open_door(node)
+        cls.region = cls.enterClassContext(cluster.Cluster(BUILD, folder, LIMITS, doors=DOORS,
+                                                           deadline=cluster.COUNTING_DEADLINE))
         cls.region.start()
 
     @classmethod
@@ -97,6 +96,7 @@ class Redis(unittest.TestCase):
     @unittest.skipUnless(RECORDINGS, "HEADROOM_RECORDINGS is not set")
     def test_the_recorded_answers_of_redis_cell(self):
         cases = [json.loads(line) for line in pathlib.Path(RECORDINGS, "cl-throttle.jsonl").read_text().splitlines()]
+        self.assertTrue(cases)
         for case, reply in zip(cases, self.client.ask_all([case["command"] for case in cases]), strict=True):
             with self.subTest(case["command"]):
                 self.assertEqual("error" if isinstance(reply, Error) else reply, case.get("reply", "error"))
@@ -184,7 +184,8 @@ class Redis(unittest.TestCase):
         hello = self.client.ask("HELLO")
         self.assertEqual(hello[hello.index(b"proto") + 1], 2)
         self.assertEqual(self.client.ask_all([("CLIENT", "GETNAME"), ("CONFIG", "GET", "save")]), [None, []])
-        self.assertEqual(self.client.ask("hello", 3, "auth", "default", "old", "setname", "web")[b"proto"], 3)
+        token = self.region.nodes[0].token("check")
+        self.assertEqual(self.client.ask("hello", 3, "auth", "default", token, "setname", "web")[b"proto"], 3)
         self.assertEqual(self.client.ask_all([("client", "getname"), ("COMMAND", "DOCS"), ("PING", "x")]),
                          [b"web", {}, b"x"])
         self.assertIn(b"\r\nloading:0\r\n", self.client.ask("INFO"))

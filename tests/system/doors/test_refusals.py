@@ -41,13 +41,8 @@ API = f"""api:
 UNUSED = "api.refusals has an answer for misspelt, but no limit or rule has that name"
 
 
-def open_api(node, more):
-    node.api_port = node.rpc_port + 2000
-    file = pathlib.Path(node.file)
-    file.write_text(file.read_text().replace("listen: {", f'listen: {{api: "{node.host}:{node.api_port}", ') + more)
-
-
 class ForwardAuth(NodeCase):
+    DEADLINE = cluster.COUNTING_DEADLINE
     LIMITS, MORE = LIMITS, API
 
     def question(self, path, route="/v1/auth", method="GET"):
@@ -138,6 +133,7 @@ api: {{refusals: {{retained: &paid {{status: 402}}, lent: *paid, loose: *paid, u
 
 
 class Manual(NodeCase):
+    DEADLINE = cluster.COUNTING_DEADLINE
     TEXT = (envoy_nodes.TESTS.parent / "docs/reference/http.md").read_text()
     LIMITS, MORE = LIMITS, re.search(r"own answer:\n\n```yaml\n(.*?)```", TEXT, re.DOTALL)[1]
 
@@ -149,15 +145,16 @@ class Manual(NodeCase):
 class Degraded(unittest.TestCase):
     def test_a_silent_owner_makes_nobody_pay(self):
         def statuses(prefix):
-            return {envoy_nodes.fetch(asked, "GET", "/v1/auth/credits", headers={"X-Api-Key": f"{prefix}{i}"})[0]
+            return {asked.fetch("/v1/auth/credits", headers={"X-Api-Key": f"{prefix}{i}"}, door="api").status
                     for i in range(12)}
 
         folder = self.enterContext(tempfile.TemporaryDirectory())
-        region = self.enterContext(cluster.Cluster(BUILD, folder, LIMITS, deadline="500ms"))
+        region = self.enterContext(cluster.Cluster(BUILD, folder, LIMITS))
         asked = region.nodes[0]
-        open_api(asked, API)
+        asked.write(more=API)
         region.start().await_rest()
         cluster.until("it is ready", lambda: envoy_nodes.is_ready(asked))
+        self.assertIn(200, statuses("early"))
         for node in region.nodes[1:]:  # without a majority, no other node takes over their counters
             node.kill()
         seen = statuses("new")
@@ -174,7 +171,8 @@ class StrictCap(unittest.TestCase):
 
     def spend(self, amount, cost):
         def ask(node):
-            status, _, body = envoy_nodes.fetch(node, "GET", "/v1/auth", headers={"X-Api-Key": "k"})
+            response = node.fetch("/v1/auth", headers={"X-Api-Key": "k"}, door="api")
+            status, body = response.status, response.text
             statuses.append(status)
             self.assertTrue(status != 429 or json.loads(body)["retry_after_ms"] <= 5000, f"no loan is due: {body}")
             self.assertTrue(status != 402 or statuses.count(200) == amount // cost, statuses)
@@ -183,10 +181,9 @@ class StrictCap(unittest.TestCase):
         folder, statuses = self.enterContext(tempfile.TemporaryDirectory()), []
         limits = (f"limits: [{{name: credits, key: [api_key], quota: {amount}/year, cost: {cost}, scope: global, "
                   "reserve: 0%}]\n")  # as the manual says: a retained share is not lent until late in its period
-        world = self.enterContext(cluster.Cluster(BUILD, folder, limits, size=2, deadline="2s"))
+        world = self.enterContext(cluster.Cluster(BUILD, folder, limits, size=2, deadline=cluster.COUNTING_DEADLINE))
         for node, region in zip(world.nodes, ("eu", "us")):
-            node.write(region=region)
-            open_api(node, API + "regions: {eu: {}, us: {}}\n")
+            node.write(region=region, more=API + "regions: {eu: {}, us: {}}\n")
         cluster.start_all(world.nodes)
         for node in world.nodes:
             cluster.until("it is ready", lambda node=node: envoy_nodes.is_ready(node))

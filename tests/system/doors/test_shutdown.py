@@ -1,21 +1,25 @@
 """A stop sends clients elsewhere before it drains, and costs them no error."""
-import concurrent.futures
 import contextlib
 import itertools
 import signal
 import socket
+import ssl
 import threading
 import time
 
 import door_clients as doors
-from door_clients import CHECK, DOORS, case, cluster, fixtures
+from door_clients import CHECK, DOORS, case, cluster
+import fixtures
+from background import background
+
+CLOSED = ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError
 
 
 def gateway(nodes, is_done):
     """Keeps a connection, as a proxy does, and goes to the next node if it gets no answer. Returns the answers."""
     answers = []
     for node in itertools.cycle(nodes):
-        with contextlib.suppress(ConnectionError), contextlib.closing(doors.Http(node)) as api:
+        with contextlib.suppress(*CLOSED), contextlib.closing(doors.Http(node)) as api:
             while not is_done.wait(0.002):
                 answers.append(api.ask("/v1/check", CHECK))
                 if answers[-1].will_close:
@@ -37,7 +41,7 @@ class Shutdown(doors.Case):
         self.assertEqual(node.end(signal.SIGTERM), 1)
 
     def test_idle_and_unfinished_clients_do_not_hold_it_up(self):
-        node = self.node(tls="")
+        node = self.node()
         clients = {door: self.closing(doors.client(node, door)) for door in DOORS}
         self.assertTrue(all(client.works() for client in clients.values()))
         for door in DOORS:
@@ -52,13 +56,13 @@ class Shutdown(doors.Case):
         for node in nodes:
             node.kill()
         began = time.monotonic()
-        with self.assertRaises(ConnectionError):
+        with self.assertRaises(CLOSED):
             self.closing(doors.Http(nodes[0].start())).ask("/v1/check", CHECK)
         self.assertGreaterEqual(time.monotonic() - began, 3)
 
         def listens(door):
             with socket.socket() as probe:
-                return probe.connect_ex((nodes[0].host, doors.port(nodes[0], door))) == 0
+                return probe.connect_ex((nodes[0].host, nodes[0].port(door))) == 0
 
         def listening():
             return [door for door in ("api", "grpc", "redis") if listens(door)]
@@ -73,14 +77,12 @@ class Shutdown(doors.Case):
     def test_a_rolling_restart_gives_no_error(self):
         nodes, is_done = self.nodes(3), threading.Event()
         nodes[0].cluster.start()
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            gateways = [pool.submit(gateway, nodes[i:] + nodes[:i], is_done) for i in range(3)]
-            try:
-                for node in nodes:
-                    node.stop()
-                    node.start().cluster.settle()
-            finally:
-                is_done.set()
+        with contextlib.ExitStack() as stack:
+            gateways = [stack.enter_context(background(gateway, nodes[i:] + nodes[:i], is_done, stop=is_done))
+                        for i in range(3)]
+            for node in nodes:
+                node.stop()
+                node.start().cluster.settle()
         answers = [answer for one in gateways for answer in one.result()]
         self.assertEqual({answer.text for answer in answers if '"allowed":true' not in answer.text}, set())
         self.assertTrue(any(answer.will_close for answer in answers))

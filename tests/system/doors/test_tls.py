@@ -10,12 +10,28 @@ import socket
 import ssl
 import subprocess
 import termios
+import threading
 import unittest
 
 import door_clients as doors
-from door_clients import CHECK, DOORS, TOKENS, case, fixtures
+from door_clients import CHECK, DOORS, case, cluster
+import fixtures
 
 SECRET_USER = "somebody-to-be-hidden"
+
+
+def certify_server(folder, host, name="server"):
+    """NAME.pem and NAME.key for that address, signed by doors-ca.pem."""
+    fixtures.certify(folder, name, key=f"{fixtures.ECDSA} -addext subjectAltName=IP:{host}", ca="doors-ca")
+
+
+def client_context(folder, certificate=None):
+    context = ssl.create_default_context(cafile=pathlib.Path(folder, "doors-ca.pem"))
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # the CA that docs/operate/security.md makes has no key usage
+    context.set_alpn_protocols(["h2", "http/1.1"])
+    if certificate:
+        context.load_cert_chain(pathlib.Path(folder, f"{certificate}.pem"), pathlib.Path(folder, f"{certificate}.key"))
+    return context
 
 
 def subject(node, door):
@@ -63,7 +79,7 @@ def system_policy(folder, setting):
 
 
 def named_cas(node, door, version):
-    said = subprocess.run(["openssl", "s_client", "-connect", f"{node.host}:{doors.port(node, door)}", version,
+    said = subprocess.run(["openssl", "s_client", "-connect", f"{node.host}:{node.port(door)}", version,
                            "-cert", "client.pem", "-key", "client.key"], cwd=node.cluster.folder, input="",
                           capture_output=True, text=True, check=True, timeout=doors.TIMEOUT_S).stdout
     names = said.partition("Acceptable client certificate CA names\n")[2]
@@ -77,7 +93,7 @@ class Newcomer:
         self.address, self.socket = (node.host, node.rpc_port), socket.socket()
         self.socket.settimeout(doors.TIMEOUT_S)
         self.incoming, self.outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-        self.tls = node.context.wrap_bio(self.incoming, self.outgoing, server_hostname=node.host)
+        self.tls = node.tls_context("rpc").wrap_bio(self.incoming, self.outgoing, server_hostname=node.host)
         with contextlib.suppress(ssl.SSLWantReadError):
             self.tls.do_handshake()
 
@@ -101,10 +117,60 @@ class Newcomer:
             self.incoming.write(data)
 
 
-class Listeners(doors.Case):
+class Tap:
+    """Stands before a node's RPC port, and records what passes in both directions."""
+
+    def __init__(self, node):
+        self.target, self.chunks = (node.host, node.rpc_port), []
+        self.listener = socket.create_server((node.host, 0))
+        with open(node.file, "a", encoding="utf-8") as file:
+            file.write(f'advertise: {{rpc: "{node.host}:{self.listener.getsockname()[1]}"}}\n')
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def close(self):
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self.relay, args=self.listener.accept()[:1], daemon=True).start()
+
+    def relay(self, near):
+        with contextlib.suppress(OSError), near, socket.create_connection(self.target) as far:
+            back = threading.Thread(target=self.copy, args=(far, near), daemon=True)
+            back.start()
+            self.copy(near, far)
+            back.join()
+
+    def copy(self, source, sink):
+        with contextlib.suppress(OSError):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while chunk := source.recv(1 << 16):
+                self.chunks.append(chunk)
+                sink.sendall(chunk)
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)
+
+
+class Case(doors.Case):
+    def nodes(self, size=1, tls="", omit=(), **options):
+        """The doors have certificates of their own, which a test may replace. `tls`: further keys for each door."""
+        lines = "".join(f"  {door}: {{certificate: server.pem, key: server.key, {tls}}}\n" for door in DOORS)
+        nodes = super().nodes(size, more="tls:\n" + lines, omit=[*omit, *(f"tls.{door}" for door in DOORS)], **options)
+        folder = nodes[0].cluster.folder
+        certify_server(folder, nodes[0].host)
+        fixtures.certify(folder, "client", ca="doors-ca")
+        context = client_context(folder, "client")
+        for node in nodes:
+            node.tls_context = lambda _: context
+        return nodes
+
+
+class Listeners(Case):
     def test_every_door_speaks_tls_and_nothing_else(self):
-        node = self.node(tls="")
-        anonymous = doors.client_context(node.cluster.folder)
+        node = self.node()
+        anonymous = client_context(node.cluster.folder)
         for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
             anonymous.maximum_version = version
             self.assertEqual([door for door in DOORS if doors.works(node, door, context=anonymous)], list(DOORS))
@@ -112,16 +178,17 @@ class Listeners(doors.Case):
         for door, protocol in (("grpc", "h2"), ("api", "http/1.1")):
             self.assertEqual(self.closing(doors.connect(node, door)).selected_alpn_protocol(), protocol)
         with self.assertRaisesRegex(doors.rpc.Refused, "UNAUTHENTICATED: this port requires TLS"):
-            self.closing(doors.Rpc(node, context=None)).ask("auth", token="any")
+            self.closing(doors.Rpc(node, token=None, context=None)).ask("auth", token="any")
 
     def test_long_messages_and_deep_pipelines(self):
-        node = self.node(tls="")
+        node = self.node()
         many = {"requests": [{"attributes": {"user": f"{i:0900}"}, "detail": True} for i in range(1000)]}
         client, redis = self.closing(doors.Rpc(node)), self.closing(doors.Redis(node))
         self.assertEqual(case.admitted(client.ask("check_many", **many)), 1000)
         self.assertEqual(self.closing(doors.Http(node)).ask("/v1/check_many", many).text.count('"allowed":true'), 2000)
         self.assertEqual(case.admitted(client.ask_all([("check", CHECK)] * 1000)), 1000)
         commands = [doors.command("CL.THROTTLE", f"k{i}", str(i % 9), "1", "3600") for i in range(1000)]
+        self.assertTrue(redis.works())
         redis.socket.sendall(b"".join(commands))
         self.assertEqual([redis.next()[1] for _ in range(1000)], [f":{i % 9 + 1}" for i in range(1000)])
 
@@ -134,14 +201,16 @@ class Listeners(doors.Case):
         regular.ask("status")
         files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
-        node.context.check_hostname = False
-        node.context.verify_mode = ssl.CERT_NONE  # saves the test's time, of which the node allows a handshake 10 s
+        context = node.tls_context("rpc")
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE  # saves the test's time, of which the node allows a handshake 10 s
+        login = doors.rpc.pack([2, "auth", [{"token": node.token("check")}]])
         crowd = [self.closing(Newcomer(node)) for _ in range(self.times(100, 1000))]
         for one in crowd:
             one.connect()
         for one in crowd:
             one.complete(one.tls.do_handshake)
-            one.tls.write(doors.rpc.pack([0, 1, "check", [CHECK]]))
+            one.tls.write(login + doors.rpc.pack([0, 1, "check", [CHECK]]))
         node.pause()
         os.waitid(os.P_PID, node.process.pid, os.WSTOPPED)
         for one in crowd:
@@ -154,7 +223,7 @@ class Listeners(doors.Case):
         self.assertEqual([failovers(peer) for peer in peers], before)
 
     def test_close_notify_is_answered(self):
-        node = self.node(tls="")
+        node = self.node()
         for door in ("rpc", "api", "redis"):
             with doors.connect(node, door).unwrap() as bare:
                 self.assertEqual(doors.read_to_end(bare), b"")
@@ -163,7 +232,7 @@ class Listeners(doors.Case):
         node = self.node(tls="client_ca: doors-ca.pem")
         fixtures.certify(node.cluster.folder, "stranger", ca="other-ca")
         for certificate, admitted in (("client", list(DOORS)), ("stranger", []), (None, [])):
-            context = doors.client_context(node.cluster.folder, certificate)
+            context = client_context(node.cluster.folder, certificate)
             self.assertEqual([door for door in DOORS if doors.works(node, door, context=context)], admitted)
         self.assertEqual(doors.metric(node, 'headroom_connections_closed_total{reason="tls"}'), 2 * len(DOORS))
 
@@ -192,11 +261,13 @@ class Listeners(doors.Case):
         for name in ("client", "other"):
             fixtures.openssl(folder, f"pkcs12 -export -in {name}.pem -inkey {name}.key -passout pass:secret "
                                      f"-out {name}.p12")
-        for ca in ("doors-ca", "other-ca"):  # whichever identity Java prefers, one of these needs the other
+        # Whichever identity Java prefers, one of these needs the other.
+        for ca, name in ("doors-ca", "client"), ("other-ca", "other"):
+            node.tls_context = lambda _, name=name: client_context(folder, name)
             (folder / "trusted.pem").write_text((folder / f"{ca}.pem").read_text())
             node.start()
             done = subprocess.run(["java", pathlib.Path(__file__).with_name("TwoIdentities.java"),
-                                   f"https://{node.host}:{doors.port(node, 'http')}/livez"], cwd=folder,
+                                   f"https://{node.host}:{node.port('http')}/livez"], cwd=folder,
                                   capture_output=True, text=True, check=False, timeout=doors.TIMEOUT_S)
             self.assertEqual(done.stdout, "200\n", done.stderr)
             node.stop()
@@ -205,7 +276,7 @@ class Listeners(doors.Case):
         """Until then, a client without TCP_NODELAY holds back what it writes next."""
         node = self.node(tls="client_ca: doors-ca.pem", workers=1)
         regular = self.closing(doors.Rpc(node))
-        node.context.minimum_version = ssl.TLSVersion.TLSv1_3
+        node.tls_context("rpc").minimum_version = ssl.TLSVersion.TLSv1_3
         for end in [None, 10] * 5:
             one = self.closing(Newcomer(node))
             one.connect()
@@ -217,19 +288,19 @@ class Listeners(doors.Case):
             self.assertEqual(unacknowledged, bytes(4))
 
     def test_a_system_that_demands_tls_1_3_is_obeyed(self):
-        [node] = self.nodes(tls="")
+        [node] = self.nodes()
         folder = pathlib.Path(node.cluster.folder)
         fixtures.start_with(node, **system_policy(folder, "MinProtocol=TLSv1.3"))
-        context = doors.client_context(folder)
+        context = client_context(folder)
         for version, working in ((ssl.TLSVersion.TLSv1_2, []), (ssl.TLSVersion.TLSv1_3, list(DOORS))):
             context.maximum_version = version
             self.assertEqual([door for door in DOORS if doors.works(node, door, context=context)], working)
 
     def test_the_c_client_obeys_such_a_system_too(self):
-        [node] = self.nodes(tls="")
+        [node] = self.nodes()
         folder = pathlib.Path(node.cluster.folder)
         fixtures.start_with(node, **system_policy(folder, "MaxProtocol=TLSv1.2"))
-        status = ("status", "--node", f"{node.host}:{node.rpc_port}", "--tls-ca", folder / "doors-ca.pem")
+        status = ("status", "--node", node.address, "--token", node.token(), "--tls-ca", folder / "doors-ca.pem")
         self.assertEqual(headroom(node, *status).returncode, 0)
         refused = headroom(node, *status, **system_policy(folder, "MinProtocol=TLSv1.3"))
         self.assertIn("protocol version", refused.stderr)
@@ -267,10 +338,10 @@ class Listeners(doors.Case):
         doors.reload(node, "event=files_reloaded section=tls")
 
     def test_a_reload_renews_certificates_and_keeps_connections(self):
-        node = self.node(tls="")
+        node = self.node()
         folder = pathlib.Path(node.cluster.folder)
         clients = [self.closing(doors.client(node, door)) for door in DOORS]
-        doors.certify_server(folder, node.host, "renewed")
+        certify_server(folder, node.host, "renewed")
         (folder / "renewed.pem").rename(folder / "server.pem")
         doors.reload(node, 'event=files_refused section=tls what="the key does not match the certificate"')
         self.assertEqual({subject(node, door) for door in DOORS}, {"server"})
@@ -280,14 +351,13 @@ class Listeners(doors.Case):
         self.assertTrue(all(client.works() for client in clients))
 
 
-class Region(doors.Case):
+class Region(Case):
     def forward(self, has_cluster_tls):
         """Returns whether the attributes of forwarded requests could be read on the wire."""
-        nodes = self.nodes(3, has_auth=True, tls="client_ca: doors-ca.pem",
-                           limits=case.limits_file("name: day, key: [user], rate: 4/day"))
-        taps = [self.closing(doors.Tap(node)) for node in nodes]
-        for node in nodes if has_cluster_tls else ():
-            fixtures.use_tls(node)
+        nodes = self.nodes(3, tls="client_ca: doors-ca.pem", deadline=cluster.COUNTING_DEADLINE,
+                           limits=case.limits_file("name: day, key: [user], rate: 4/day"),
+                           omit=[] if has_cluster_tls else ["cluster.tls"])
+        taps = [self.closing(Tap(node)) for node in nodes]
         nodes[0].cluster.start()
         users = [{"user": f"{SECRET_USER}-{i}"} for i in range(30)]
         calls = [("check", {"attributes": user, "id": f"{SECRET_USER}-{i}"}) for i, user in enumerate(users)]
@@ -301,9 +371,10 @@ class Region(doors.Case):
             peeks = [("check", {"attributes": user, "peek": True}) for user in users]
             answers = self.closing(node.client()).ask_all(peeks)
             self.assertEqual({answer["limits"][0]["remaining"] for answer in answers}, {0})
-        self.assertEqual(doors.metric(nodes[0], "headroom_degraded_decisions_total", TOKENS["read"]), 0)
+        self.assertEqual(doors.metric(nodes[0], "headroom_degraded_decisions_total"), 0)
         for node in nodes:
             node.kill()
+        self.assertTrue(all(tap.chunks for tap in taps))
         return any(SECRET_USER.encode() in chunk for tap in taps for chunk in tap.chunks)
 
     def test_nodes_need_no_token_and_no_client_certificate(self):
