@@ -108,7 +108,8 @@ class Adjustments:
 
 def start_region(cls, size, workers):
     folder = cls.enterClassContext(tempfile.TemporaryDirectory())
-    region = cluster.Cluster(case.OPTIONS.build, folder, LIMITS, size, deadline="5s", workers=workers)
+    region = cluster.Cluster(case.OPTIONS.build, folder, LIMITS, size,
+                             deadline=cluster.COUNTING_DEADLINE, workers=workers)
     cls.nodes = cls.enterClassContext(region).start().nodes
 
 
@@ -149,7 +150,7 @@ class Regions(case.Case):
     @classmethod
     def setUpClass(cls):
         folder = cls.enterClassContext(tempfile.TemporaryDirectory())
-        world = regions.World(case.OPTIONS.build, folder, GLOBAL_LIMITS, names=("eu", "us"), size=1, deadline="5s")
+        world = regions.World(case.OPTIONS.build, folder, GLOBAL_LIMITS, names=("eu", "us"), size=1)
         cls.enterClassContext(world).start()
         cls.eu, cls.us = world.nodes("eu")[0], world.nodes("us")[0]
         cluster.until("the regions are linked", lambda: all(

@@ -44,8 +44,7 @@ class Allowance(case.Case):
         world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, limits, names, size=1))
         self.nodes = [region.nodes[0] for region in world.regions.values()]
         for node in self.nodes:
-            with open(node.file, "a", encoding="utf-8") as file:
-                file.write("chaos: true\n")
+            world.write(node, more="chaos: true")
         cluster.start_all(self.nodes)
         for node in self.nodes:
             node.cluster.settle()
@@ -66,7 +65,7 @@ class Allowance(case.Case):
     def spawn(self, *arguments, node=None, path="", **variables):
         node = node or self.nodes[0]
         env = {"PATH": f"{path}{os.path.abspath(case.OPTIONS.build)}:{os.defpath}",
-               "HEADROOM_NODE": f"{node.host}:{node.rpc_port}", **variables}
+               **node.variables(), **variables}
         return subprocess.Popen([sys.executable, "-B", EXAMPLE / "ledger.py", "credits.db", *map(str, arguments)],
                                 cwd=self.folder, env=env, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 

@@ -7,7 +7,7 @@ import case  # noqa: E402  its folder is known only now
 import cluster  # noqa: E402
 import regions  # noqa: E402
 import rpc  # noqa: E402
-from test_plans_and_penalties import DEADLINE, KEYS, is_replicated, summary, wait_for  # noqa: E402
+from test_plans_and_penalties import KEYS, is_replicated, summary, wait_for  # noqa: E402
 
 # At its own rate `bucket` would be full again, and forgotten, within a second.
 LIMITS = """
@@ -28,9 +28,7 @@ class Region(case.Case):
             wait_for(node, {"org": f"o{key}", "calls": "31"}, (True, None, 31, 1))
 
     def test_spending_survives_new_amounts_a_crash_and_a_restart(self):
-        region = self.region(LIMITS.replace("SCOPE", ""), deadline=DEADLINE, workers=2)
-        for node in region.nodes:
-            node.write(http=True)
+        region = self.region(LIMITS.replace("SCOPE", ""), deadline=cluster.COUNTING_DEADLINE, workers=2)
         region.start()
         for key in range(KEYS):
             first, second, third = (region.nodes[(key + i) % 3].ask for i in range(3))
@@ -56,7 +54,7 @@ class Region(case.Case):
 class TwoRegions(case.Case):
     def test_a_loose_cap_drains_at_the_keys_own_rate_everywhere(self):
         limits = LIMITS.replace("SCOPE", ", scope: global, cap: loose")
-        world = regions.World(case.OPTIONS.build, self.folder, limits, names=("eu", "us"), size=1, deadline=DEADLINE)
+        world = regions.World(case.OPTIONS.build, self.folder, limits, names=("eu", "us"), size=1)
         self.enterContext(world).start()
         eu, us = world.nodes("eu")[0], world.nodes("us")[0]
         small, large = ({"user": "ann", "own": own} for own in ("100", "500"))

@@ -53,7 +53,7 @@ class Attributes(unittest.TestCase):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         mmdb.write(cls.folder / "geo.mmdb", RECORDS)
         (cls.folder / "banned.txt").write_text("# abuse\n192.0.2.128/25\n2001:db8:b::1\n")
-        region = cluster.Cluster(BUILD, str(cls.folder), LIMITS, size=2, deadline="5s", workers=2)
+        region = cluster.Cluster(BUILD, str(cls.folder), LIMITS, size=2, deadline=cluster.COUNTING_DEADLINE, workers=2)
         cls.nodes = cls.enterClassContext(region).start().nodes
         cls.turn = 0
 
@@ -114,7 +114,7 @@ class Attributes(unittest.TestCase):
         self.reload("banned.txt:5:2")
         self.assertEqual([self.denier(ip=ip) for ip in ("192.0.2.77", "192.0.2.200")], [None, "banned"])
         banned.write_text(entries + "192.0.2.77\n")
-        self.reload("reloaded")
+        self.reload("event=reloaded")
         self.assertEqual([self.denier(ip="192.0.2.77") for _ in self.nodes], ["banned"] * 2)
 
     def test_a_field_that_no_record_has_is_an_error(self):

@@ -21,12 +21,12 @@ class Checklist(case.Case):
     def test_the_commands_lead_from_shadow_to_canary_to_enforced_and_back(self):
         page = (ROOT / "docs/operate/checklist.md").read_text()
         limit = re.search(r"```yaml\n(.*?)```", page, re.DOTALL)
-        node = self.region("limits: []\n", 1, deadline="10s").start().nodes[0]
+        node = self.region("limits: []\n", 1).start().nodes[0]
         pathlib.Path(self.folder, "per-address.yaml").write_text(limit[1])
         shutil.copy(node.file, pathlib.Path(self.folder, "node.yaml"))
         shutil.copy(ROOT / "docs" / "examples" / "login" / "access.log", self.folder)
         environment = {**os.environ, "PATH": f"{os.path.abspath(case.OPTIONS.build)}:{os.defpath}",
-                       "HEADROOM_NODE": f"{node.host}:{node.rpc_port}"}
+                       **node.variables()}
         pool, enforced = self.pool([node]), []
         for command in re.findall(r"^    (.+)$", page.replace(limit[0], ""), re.MULTILINE):
             done = subprocess.run(["sh", "-c", command], cwd=self.folder, env=environment, capture_output=True,

@@ -34,13 +34,12 @@ limits:
 class Commands(case.Case):
     def setUp(self):
         super().setUp()
-        self.nodes = self.region(LIMITS, deadline="5s").start().nodes
+        self.nodes = self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE).start().nodes
 
     def run_at(self, node, command):
         """The exit status and all that was printed."""
-        address = f"{self.nodes[node].host}:{self.nodes[node].rpc_port}"
-        ran = subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), *command.split(), "--node", address,
-                              "--timeout", "30s"],
+        ran = subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), *command.split(),
+                              *self.nodes[node].options(), "--timeout", "30s"],
                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         return ran.returncode, ran.stdout
 

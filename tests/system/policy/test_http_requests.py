@@ -49,7 +49,7 @@ class Requests(case.Case):
 
     def setUp(self):
         super().setUp()
-        self.nodes = self.region(self.FILE, deadline="5s").start().nodes
+        self.nodes = self.region(self.FILE, deadline=cluster.COUNTING_DEADLINE).start().nodes
 
     def ask(self, method, attributes, **params):
         return self.dice.choice(self.nodes).ask(method, attributes=attributes, **params)

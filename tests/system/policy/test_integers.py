@@ -9,7 +9,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import case  # noqa: E402  its folder is known only now
 import cluster  # noqa: E402
 import rpc  # noqa: E402
-from test_path_keys import at_api, envoy, forward_auth  # noqa: E402
+from test_path_keys import envoy, forward_auth  # noqa: E402
 
 FILE = """attributes:
   order: {of: path, match: "/orders/{}/*", type: integer}
@@ -31,7 +31,7 @@ NOT_INTEGER = "attribute order must be an integer"
 
 
 def headroom(*arguments, node=None):
-    env = {"HEADROOM_NODE": f"{node.host}:{node.rpc_port}"} if node else {}
+    env = node.variables() if node else {}
     return subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), *map(str, arguments)], capture_output=True,
                           env=env, text=True, check=False)
 
@@ -46,12 +46,10 @@ class Integers(case.Case):
         return self.nodes[0].ask("usage", attributes=attributes, limits=[limit])["limits"][0]["used"]
 
     def test_at_nodes(self):
-        self.cluster = self.region(FILE, deadline="5s")
+        self.cluster = self.region(FILE, deadline=cluster.COUNTING_DEADLINE)
         self.nodes = self.cluster.nodes
         for node in self.nodes:
-            file = pathlib.Path(node.file)
-            text = file.read_text().replace("listen: {", f'listen: {{api: "{node.host}:{node.rpc_port + 2000}", ')
-            file.write_text(text + "api: {attributes: {user: X-User}}\nenvoy: {native_domains: [edge]}\n")
+            node.write(more="api: {attributes: {user: X-User}}\nenvoy: {native_domains: [edge]}\n")
         self.cluster.start()
         for part in (self.gateways_count_or_refuse, self.only_what_is_used_is_refused, self.a_sent_attribute,
                      self.operators_name_the_key, self.other_limits_are_told_apart):
@@ -75,7 +73,7 @@ class Integers(case.Case):
         self.assertEqual(forward_auth(self.nodes[0], "/orders/42/../me"), 400)
 
     def a_sent_attribute(self):
-        statuses = [at_api(self.nodes[1], "GET", "/v1/auth", {"X-Forwarded-Uri": "/", "X-User": user})
+        statuses = [self.nodes[1].fetch("/v1/auth", None, {"X-Forwarded-Uri": "/", "X-User": user}, "api").status
                     for user in ("7", "007", "0_7", "me")]
         self.assertEqual(statuses, [200, 200, 400, 400])
         row = self.nodes[2].ask("check", attributes={"user": 7}, limits=["per-user"])["limits"][0]

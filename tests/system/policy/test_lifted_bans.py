@@ -52,7 +52,7 @@ class LiftedBans(case.Case):
         cluster.until("no node repairs another's table", is_quiet)
 
     def test_five_rounds_a_restart_and_a_node_that_was_away(self):
-        world = regions.World(case.OPTIONS.build, self.folder, FILE, ("eu", "us"), 2, deadline="5s")
+        world = regions.World(case.OPTIONS.build, self.folder, FILE, ("eu", "us"), 2)
         self.enterContext(world).start()
         nodes = world.nodes("eu") + world.nodes("us")
         nodes[0].ask("lists.add", name="banned", values=["for-good"])

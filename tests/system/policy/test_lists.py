@@ -30,7 +30,7 @@ def banned(node, *values):
 
 class Lists(case.Case):
     def test_changes_reach_every_region_and_a_node_that_was_down(self):
-        world = regions.World(case.OPTIONS.build, self.folder, FILE, ("eu", "us"), 2, workers=2, deadline="5s")
+        world = regions.World(case.OPTIONS.build, self.folder, FILE, ("eu", "us"), 2, workers=2)
         self.enterContext(world).start()
         nodes = world.nodes("eu") + world.nodes("us")
 

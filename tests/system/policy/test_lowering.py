@@ -18,7 +18,7 @@ class Lowering(case.Case):
 
     def setUp(self):
         super().setUp()
-        self.cluster = self.region(limits(6000), size=1, deadline="5s").start()
+        self.cluster = self.region(limits(6000), size=1).start()
         self.node = self.cluster.nodes[0]
         self.assertTrue(self.check(cost=3000)["allowed"])
 
@@ -73,7 +73,7 @@ class CountDenied(case.Case):
     def test_a_denial_by_another_limit_shows_the_rate_that_stays(self):
         nodes = self.region(case.limits_file(
             "name: api, key: [k], rate: 60/60h, count_denied: true, overrides: [{when: {plan: pro}, rate: 6000/60h}]",
-            "name: other, key: [o], quota: 1/year"), deadline="5s").start().nodes
+            "name: other, key: [o], quota: 1/year"), deadline=cluster.COUNTING_DEADLINE).start().nodes
         for key in range(9):
             self.assertTrue(nodes[0].ask("check", attributes={"o": key})["allowed"])
             self.assertTrue(nodes[0].ask("check", attributes={"k": key, "plan": "pro"}, cost=30)["allowed"])

@@ -3,13 +3,14 @@ import os
 import signal
 import subprocess
 import sys
-import threading
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
 import case  # noqa: E402  its folder is known only now
 import cluster  # noqa: E402
 import regions  # noqa: E402
 import scrape  # noqa: E402
+from background import background  # noqa: E402
 
 KEYS = 12
 LABELS = "safe_attributes: [route, plan]\nmetrics: {labels: [route, plan]}\n"
@@ -34,9 +35,9 @@ limits:
 
 class Metrics(case.Case):
     def start(self, limits=LIMITS, size=1, more="", workers=1):
-        region = self.region(limits, size, deadline="10s", workers=workers)
+        region = self.region(limits, size, deadline=cluster.COUNTING_DEADLINE, workers=workers)
         for node in region.nodes:
-            scrape.serve_metrics(node, more)
+            node.write(more=more)
         return region.start()
 
     def send(self, nodes, requests, method="check"):
@@ -114,7 +115,7 @@ class Metrics(case.Case):
                             ("safe_attributes: [a.b, a-b]\nmetrics: {labels: [a.b, a-b]}", "the same label"),
                             ("safe_attributes: [a, b, c, d, e]\nmetrics: {labels: [a, b, c, d, e]}", "more than 4"),
                             ("metrics: {label_values: 0}", "metrics.label_values")]:
-            scrape.serve_metrics(node, more)
+            node.write(more=more)
             checked = subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), "config", "check", node.file],
                                      capture_output=True, text=True, check=False)
             self.assertNotEqual(checked.returncode, 0, more)
@@ -161,9 +162,12 @@ class Metrics(case.Case):
         nodes = self.start(size=3).nodes
         requests = [{"attributes": {"user": key, "tester": key}, "cost": 11} for key in range(2 * KEYS)]
         client = self.pool(nodes).clients[0]
-        nodes[1].process.send_signal(signal.SIGSTOP)
-        threading.Timer(0.1, nodes[1].process.send_signal, [signal.SIGCONT]).start()
-        self.assertEqual(case.admitted(client.ask_all([("check", params) for params in requests])), 0)
+        nodes[1].pause()
+        with background(client.ask_all, [("check", params) for params in requests]) as answers:
+            time.sleep(0.1)
+            self.assertFalse(answers.done(), "no request waits for the paused node")
+            nodes[1].resume()
+        self.assertEqual(case.admitted(answers.result()), 0)
         self.assert_sums(scrape.Samples(nodes), [
             ("decisions_total", {"limit": "rate", "result": "denied"}, 2 * KEYS),
             ("shadow_denials_total", {"limit": "trial"}, 2 * KEYS),
@@ -184,8 +188,6 @@ class Metrics(case.Case):
     def test_a_cut_between_regions_shows_as_staleness_and_then_as_overshoot(self):
         world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, LOOSE, ("eu", "us"), 1))
         eu, us = (world.regions[name].nodes for name in world.names)
-        for node in eu + us:
-            scrape.serve_metrics(node, "regions: {eu: {weight: 1}, us: {weight: 1}}\n")
         world.start()
         self.send(eu, [{"attributes": {"job": "j"}, "cost": 2}])
         self.send(us, [{"attributes": {"job": "j"}, "cost": 3}])

@@ -29,7 +29,7 @@ def until_logged(node, event):
 
 class NodeFiles(case.Case):
     def watching(self, limits):
-        node = self.region(limits, size=1, workers=2).nodes[0]
+        node = self.region(limits, size=1, workers=2, deadline=cluster.COUNTING_DEADLINE).nodes[0]
         edit(node, "workers:", "watch: True, workers:")
         node.cluster.start()
         return node, pathlib.Path(node.cluster.limits_file)
@@ -64,7 +64,7 @@ class NodeFiles(case.Case):
         node.stop()
 
     def test_a_region_takes_a_new_limit_together(self):
-        region = self.region(quota(5), deadline="5s", workers=2)
+        region = self.region(quota(5), deadline=cluster.COUNTING_DEADLINE, workers=2)
         first, last, unwatched = region.nodes
         files = {node: pathlib.Path(node.data + "-limits.yaml") for node in (first, last)}
         for node, path in files.items():
@@ -97,7 +97,7 @@ class NodeFiles(case.Case):
 
     def test_what_a_watched_file_waits_for_follows_the_parsed_limits(self):
         plain = case.limits_file("name: q, key: [user], rate: 5/h")
-        region = self.region(plain, size=2, deadline="5s")
+        region = self.region(plain, size=2)
         files = {node: pathlib.Path(node.data + "-limits.yaml") for node in region.nodes}
         for node, path in files.items():
             path.write_text(plain)
@@ -116,13 +116,12 @@ class NodeFiles(case.Case):
                           lambda field=field: all(field in node.ask("limits.get", name="q") for node in files))
 
     def test_a_new_region_waits_for_the_expected_nodes_and_a_known_one_does_not(self):
-        region = self.region(quota(5), deadline="5s")
+        region = self.region(quota(5), deadline=cluster.COUNTING_DEADLINE)
         first, second, third = region.nodes
         for node in region.nodes:
             node.write(join=[first.gossip])
             edit(node, "secret_file:", "bootstrap_expect: 3, secret_file:")
-        first.start()
-        second.start()
+        cluster.start_all([first, second])
         cluster.until("they would have formed a region", lambda: second.ask("status")["uptime_ms"] > 4000)
         self.assertEqual([node.ask("status")["ready"] for node in (first, second)], [False, False])
         third.start()

@@ -36,12 +36,15 @@ class Outcomes(case.Case):
         self.assertEqual([used(node, org) for org in ORGS], [counts] * len(ORGS))
 
     def report_all(self, status, **params):
+        answers = []
         for org in ORGS:
             own = {**params, "id": f"{params['id']}-{org['org']}"} if "id" in params else params
-            self.assertTrue(self.ask("report", attributes=org, status=status, cost=10, **own)["reported"])
+            answers.append(self.ask("report", attributes=org, status=status, cost=10, **own))
+            self.assertTrue(answers[-1]["reported"])
+        return answers
 
     def test_a_report_refunds_the_limits_that_have_its_status(self):
-        self.start(deadline="5s", workers=2)
+        self.start(deadline=cluster.COUNTING_DEADLINE, workers=2)
         for status, params in ((200, {}), (499, {}), (503, {"age_ms": DAYS_400_MS})):
             self.report_all(status, **params)
         self.expect([40, 28, 40])
@@ -58,7 +61,7 @@ class Outcomes(case.Case):
             self.ask("report", attributes=ORGS[0], status=503, limits=["typo"])
 
     def test_one_report_refunds_one_limit_and_strikes_at_another(self):
-        self.start(deadline="5s")
+        self.start(deadline=cluster.COUNTING_DEADLINE)
         for _ in range(2):
             self.report_all(401, id="first", limits=["calls"])
         self.expect([30, 28, 40])
@@ -67,7 +70,7 @@ class Outcomes(case.Case):
         self.assertEqual({self.ask("check", attributes=org)["reason"] for org in ORGS}, {"block"})
 
     def test_a_report_needs_the_attribute_of_a_cost_only_to_refund_it(self):
-        self.start(deadline="5s")
+        self.start(deadline=cluster.COUNTING_DEADLINE)
         org = {"org": 0}
         with self.assertRaisesRegex(rpc.Refused, "tokens gives the cost, but is missing"):
             self.ask("report", attributes=org, status=503)
@@ -78,17 +81,18 @@ class Outcomes(case.Case):
         self.assertEqual(self.ask("check", attributes=ORGS[0])["reason"], "block")
 
     def test_only_an_admission_under_refund_on_is_refundable(self):
-        self.start(deadline="5s")
+        self.start(deadline=cluster.COUNTING_DEADLINE)
         for org in ORGS:
             self.assertTrue(self.ask("check", attributes=org, detail=False)["refundable"])
             self.assertNotIn("refundable", self.ask("check", attributes=org, cost=1000))
             self.assertNotIn("refundable", self.ask("check", attributes={"user": org["org"]}))
 
     def test_refunds_outlast_a_restart_and_a_failover(self):
-        self.start(deadline="500ms")
+        self.start(deadline=cluster.COUNTING_DEADLINE)
         self.report_all(503, id="first", age_ms=5)
         for node in self.nodes.nodes:
             node.stop()
+            node.write(deadline=None)  # for the silence below
             node.start()
             self.nodes.settle()
         self.report_all(503, id="first", age_ms=5)
@@ -96,7 +100,8 @@ class Outcomes(case.Case):
 
         silent = self.nodes.nodes[2]
         silent.pause()
-        self.report_all(503, id="second", age_ms=5)  # the first of these find their owners silent
+        answers = self.report_all(503, id="second", age_ms=5)
+        self.assertTrue(any("degraded" in answer for answer in answers), "no report found its owner silent")
         self.nodes.settle()
         silent.kill()
         silent.start()

@@ -28,7 +28,7 @@ FILE = "attributes: {user: {fold_case: true}}\n" + case.limits_file(DAILY, *OTHE
 
 
 def run(node, *arguments, **options):
-    environment = {**os.environ, "HEADROOM_NODE": f"{node.host}:{node.rpc_port}"}
+    environment = {**os.environ, **node.variables()}
     program = os.path.join(os.path.abspath(case.OPTIONS.build), "headroom")
     return subprocess.run([program, *arguments], env=environment, capture_output=True, text=True, check=False,
                           **options)
@@ -70,7 +70,7 @@ def until_counted(nodes, count):
 
 class Overrides(case.Case):
     def alone(self, limits=FILE):
-        return self.region(limits, size=1, workers=2, deadline="5s").start().nodes[0]
+        return self.region(limits, size=1, workers=2, deadline=cluster.COUNTING_DEADLINE).start().nodes[0]
 
     def test_the_commands_of_the_docs(self):
         node = self.alone((EXAMPLE / "limits.yaml").read_text())
@@ -157,7 +157,8 @@ class Overrides(case.Case):
         self.assertEqual(prints(node, "override", "delete", "--id", entry["id"]), "deleted\n")
 
     def test_regions_crashes_and_backups(self):
-        world = regions.World(case.OPTIONS.build, self.folder, FILE, ("eu", "us"), 2, workers=2, deadline="5s")
+        world = regions.World(case.OPTIONS.build, self.folder, FILE, ("eu", "us"), 2, workers=2,
+                              deadline=cluster.COUNTING_DEADLINE)
         self.enterContext(world).start()
         nodes = world.nodes("eu") + world.nodes("us")
         for i, node in enumerate(nodes):
@@ -194,7 +195,7 @@ class Overrides(case.Case):
 
     def test_a_hot_counter_follows_its_override(self):
         limits = case.limits_file("name: hot, key: user, algorithm: token_bucket, rate: 200k per 366d")
-        nodes = self.region(limits, size=3, deadline="5s").start().nodes
+        nodes = self.region(limits, size=3, deadline=cluster.COUNTING_DEADLINE).start().nodes
         pool, spent = self.pool(nodes), [0]
 
         def spend():

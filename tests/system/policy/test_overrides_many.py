@@ -8,7 +8,7 @@ from test_overrides import FILE, case, prints, regions, until_all, until_counted
 
 class Many(case.Case):
     def test_a_hundred_thousand(self):
-        world = regions.World(case.OPTIONS.build, self.folder, FILE, ("eu", "us"), 1, deadline="5s")
+        world = regions.World(case.OPTIONS.build, self.folder, FILE, ("eu", "us"), 1)
         self.enterContext(world).start()
         eu, us = world.nodes("eu") + world.nodes("us")
         us.kill()

@@ -1,5 +1,4 @@
 """Keys from the path at three real nodes: every door, the operator's commands, a restart and a failover."""
-import http.client
 import json
 import os
 import pathlib
@@ -21,39 +20,28 @@ SPELLINGS = ["/orders/7", "/orders/7/", "/orders/7/items/1", "/ORDERS/7", "//ord
              "/orders/" + "0" * 700 + "7"]
 
 
-def at_api(node, method, target, headers, body=None):
-    connection = http.client.HTTPConnection(node.host, node.rpc_port + 2000, cluster.ANSWER_S_MAX)
-    try:
-        connection.request(method, target, body, headers)
-        return connection.getresponse().status
-    finally:
-        connection.close()
-
-
 def forward_auth(node, path):
-    return at_api(node, "GET", "/v1/auth", {"X-Forwarded-Uri": path, "X-Order": "9"})
+    return node.fetch("/v1/auth", headers={"X-Forwarded-Uri": path, "X-Order": "9"}, door="api").status
 
 
 def envoy(node, path):
     entries = [{"key": "order", "value": "9"}, {"key": ":path", "value": path}]
-    return at_api(node, "POST", "/json", {}, json.dumps({"domain": "edge", "descriptors": [{"entries": entries}]}))
+    return node.fetch("/json", json.dumps({"domain": "edge", "descriptors": [{"entries": entries}]}), door="api").status
 
 
 class PathKeys(case.Case):
     def setUp(self):
         super().setUp()
-        self.cluster = self.region(FILE, deadline="5s")
+        self.cluster = self.region(FILE, deadline=cluster.COUNTING_DEADLINE)
         self.nodes = self.cluster.nodes
         for node in self.nodes:
-            file = pathlib.Path(node.file)
-            text = file.read_text().replace("listen: {", f'listen: {{api: "{node.host}:{node.rpc_port + 2000}", ')
-            file.write_text(text + "api: {attributes: {order: X-Order}}\nenvoy: {native_domains: [edge]}\n")
+            node.write(more="api: {attributes: {order: X-Order}}\nenvoy: {native_domains: [edge]}\n")
         self.cluster.start()
 
     def command(self, *arguments):
         node = self.nodes[0]
         result = subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), *arguments], capture_output=True,
-                                env={"HEADROOM_NODE": f"{node.host}:{node.rpc_port}"}, text=True, check=False)
+                                env=node.variables(), text=True, check=False)
         self.assertEqual(result.returncode, 0, result.stderr)
         return result.stdout
 

@@ -27,7 +27,7 @@ def left(node, **attributes):
 
 class Placement(case.Case):
     def start(self, shard_by, size=3):
-        return self.region(LIMITS.format(shard_by), size, deadline="5s").start()
+        return self.region(LIMITS.format(shard_by), size, deadline=cluster.COUNTING_DEADLINE).start()
 
     def assert_one_owner(self, region, org):
         """The owner of the quota answers also for each key alone, whichever node is asked. A new region still evens
@@ -112,11 +112,11 @@ class Placement(case.Case):
         for option, value in ("--file", "-"), ("--rate", "100"), ("--seconds", "1"):
             options[options.index(option) + 1] = value
         done = self.bench(self.start("").nodes[0], '{"attributes": {"api_key": "k"}}', *options)
-        self.assertIn("allowed 10, denied 90, errors 0, unsent 0\nof 3 nodes", done.stdout)
+        self.assertIn("allowed 10, denied 90, errors 0, unsent 0\nof 3 nodes", done.stdout, done.stderr)
 
     @staticmethod
     def bench(node, text, *options):
-        argv = [os.path.join(case.OPTIONS.build, "headroom"), "bench", "--node", f"{node.host}:{node.rpc_port}",
+        argv = [os.path.join(case.OPTIONS.build, "headroom"), "bench", *node.options(),
                 "--connections", "2", "--file", "-", *options]
         return subprocess.run(argv, input=text, capture_output=True, text=True, check=False)
 

@@ -2,16 +2,15 @@
 import os
 import sys
 import time
-import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
 import case  # noqa: E402  its folder is known only now
 import cluster  # noqa: E402
 import regions  # noqa: E402
 import rpc  # noqa: E402
+import scrape  # noqa: E402
 
 KEYS = 24  # so that every node owns some, and most requests span several
-DEADLINE = "5s"
 
 # Two weeks away, so that no billing month ends during a test.
 BILLING_DAY = str((time.gmtime().tm_mday + 13) % 28 + 1)
@@ -67,15 +66,9 @@ def wait_for(node, attributes, expected):
     cluster.until(f"{node.name} says {expected} of {attributes}", holds)
 
 
-def metric(node, name):
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with opener.open(f"http://{node.host}:{node.http_port}/metrics", timeout=cluster.ANSWER_S_MAX) as page:
-        return next(float(line.split()[1]) for line in page.read().decode().splitlines() if line.startswith(name + " "))
-
-
 def is_replicated(nodes, counters):
     """Changes go to the standby when they go to the store."""
-    return (all(metric(node, "headroom_store_lag_seconds") == 0 for node in nodes) and
+    return (scrape.Samples(nodes).sum("store_lag_seconds") == 0 and
             sum(node.ask("status")["counters"] for node in nodes) >= 2 * counters)
 
 
@@ -102,9 +95,7 @@ class Region(case.Case):
             self.assertEqual(summary(peek(node, {"user": f"u{key}"})), (False, "block", 1, 0))
 
     def test_plans_and_blocks_survive_a_crash_and_a_restart(self):
-        region = self.region(REGIONAL, deadline=DEADLINE, workers=2)
-        for node in region.nodes:
-            node.write(http=True)
+        region = self.region(REGIONAL, deadline=cluster.COUNTING_DEADLINE, workers=2)
         region.start()
         self.spend_and_escalate(region.nodes)
         with self.assertRaisesRegex(rpc.Refused, "INVALID_ARGUMENT.*tokens"):
@@ -126,7 +117,7 @@ class Region(case.Case):
 
 class TwoRegions(case.Case):
     def test_a_loose_cap_shares_plans_strikes_and_resets(self):
-        world = regions.World(case.OPTIONS.build, self.folder, LOOSE, names=("eu", "us"), size=1, deadline=DEADLINE)
+        world = regions.World(case.OPTIONS.build, self.folder, LOOSE, names=("eu", "us"), size=1)
         self.enterContext(world).start()
         eu, us = world.nodes("eu")[0], world.nodes("us")[0]
         user = {"user": "ann"}

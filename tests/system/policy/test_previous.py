@@ -1,6 +1,7 @@
 """`previous` and `used` on real nodes, when a quota's zone, period or keep_previous changes: the count, or no claim.
 
 The quota is daily, in a zone where it is about noon. The nodes reach the next day by a step of their clocks."""
+import contextlib
 import csv
 import io
 import json
@@ -9,7 +10,6 @@ import pathlib
 import subprocess
 import sys
 import time
-import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
 import case  # noqa: E402  its folder is known only now
@@ -30,20 +30,23 @@ def quota(period="day", zone=NOON, keeps=True, more=""):
 OTHER_ZONE = NOON + (1 if NOON < 0 else -1)
 
 
+def usage(node, keys):
+    with contextlib.closing(node.client()) as client:
+        return {key: client.ask("usage", attributes={"api_key": key})["limits"][0] for key in keys}
+
+
 class Quota(case.Case):
     def setUp(self):
         super().setUp()
         self.nodes, self.hours = [], 0
 
-    def prepare(self, nodes):
+    def prepare(self, nodes, write=cluster.Node.write):
         self.nodes = nodes
         for node in nodes:
-            file = pathlib.Path(node.file)
-            door = f'listen: {{api: "{node.host}:{node.http_port}", '
-            file.write_text(file.read_text("utf-8").replace("listen: {", door) + "chaos: true\n", "utf-8")
+            write(node, more="chaos: true")
 
     def start(self, *limits):
-        region = self.region(case.limits_file(*limits), deadline="5s", workers=2)
+        region = self.region(case.limits_file(*limits), deadline=cluster.COUNTING_DEADLINE, workers=2)
         self.prepare(region.nodes)
         return region.start()
 
@@ -65,13 +68,12 @@ class Quota(case.Case):
         """At every node. A key that has spent nothing has 0 for each figure that is known."""
         def figures():
             try:
-                rows = {(node.region, node.name, key): node.ask("usage", attributes={"api_key": key})["limits"][0]
-                        for node in self.nodes for key in KEYS + ["idle"]}
+                rows = [pair for node in self.nodes for pair in usage(node, KEYS + ["idle"]).items()]
             except rpc.Refused as refused:
                 return str(refused)
             return {(key == "idle", row["used"], row.get("previous"), row.get("accuracy", "exact"),
                      row.get("estimate", False))
-                    for (_, _, key), row in rows.items()}
+                    for key, row in rows}
 
         mark = accuracy, accuracy != "exact"
         wanted = {(False, used, previous, *mark), (True, 0, previous and 0, *mark)}
@@ -126,12 +128,11 @@ class Region(Quota):
         self.expect(5, None)
 
         node = self.nodes[0]
-        with urllib.request.urlopen(f"http://{node.host}:{node.http_port}/v1/usage",
-                                    b'{"attributes": {"api_key": "k1"}}', 30) as answer:
-            self.assertNotIn("previous", json.load(answer)["limits"][0])
+        answer = node.fetch("/v1/usage", '{"attributes": {"api_key": "k1"}}', door="api")
+        self.assertNotIn("previous", json.loads(answer.text)["limits"][0])
         text, lines, table = (subprocess.run(
-            [os.path.join(case.OPTIONS.build, "headroom"), "usage", "--keys", "-", *form, "--node",
-             f"{node.host}:{node.rpc_port}"], input="k1\n", capture_output=True, text=True, check=True,
+            [os.path.join(case.OPTIONS.build, "headroom"), "usage", "--keys", "-", *form, *node.options()],
+            input="k1\n", capture_output=True, text=True, check=True,
             timeout=60).stdout for form in ([], ["--json"], ["--csv"]))
         self.assertRegex(text, r"^k1  calls  5 of 10000, resets in [^,]*$")
         self.assertNotIn("previous", json.loads(lines)["limits"][0])
@@ -145,8 +146,7 @@ class Region(Quota):
         region = self.start(quota().replace("calls", "clock"))
         self.step_clocks(-16)
         cluster.until("it is yesterday evening", lambda: all(
-            node.ask("usage", attributes={"api_key": key})["limits"][0]["reset_after_ms"] < 6 * HOUR_MS
-            for node in self.nodes for key in KEYS))
+            row["reset_after_ms"] < 6 * HOUR_MS for node in self.nodes for row in usage(node, KEYS).values()))
         self.reload(quota())
         self.charge(1300)
         self.step_clocks(16)
@@ -169,7 +169,7 @@ class Regions(Quota):
         more = ", scope: global, cap: loose"
         world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, case.limits_file(quota(more=more)),
                                                 names=("eu", "us"), size=1))
-        self.prepare([region.nodes[0] for region in world.regions.values()])
+        self.prepare([region.nodes[0] for region in world.regions.values()], world.write)
         world.start()
         self.spend_two_days()
         self.assert_rollbacks_keep_the_counts(more)

@@ -4,6 +4,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
 import case  # noqa: E402  its folder is known only now
+import cluster  # noqa: E402
 import rpc  # noqa: E402
 
 LIMITS = case.limits_file(
@@ -16,7 +17,7 @@ LIMITS = case.limits_file(
 
 class Prices(case.Case):
     def test_each_limit_is_settled_by_its_own_difference(self):
-        nodes = self.region(LIMITS, deadline="5s").start().nodes
+        nodes = self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE).start().nodes
 
         def ask(method, org, **params):
             return self.dice.choice(nodes).ask(method, attributes={"org": org, "input": 100, "output": 1000}, **params)

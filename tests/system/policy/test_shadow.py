@@ -5,6 +5,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
 import case  # noqa: E402  its folder is known only now
+import cluster  # noqa: E402
 
 RATE = "key: [customer], rate: 5000 per 360d"
 SHADOWS = {
@@ -23,7 +24,7 @@ APART_S = 0.5  # longer than a call takes on a loaded machine
 class Shadow(case.Case):
     def setUp(self):
         super().setUp()
-        self.clients = self.pool(self.region(LIMITS, deadline="5s").start().nodes)
+        self.clients = self.pool(self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE).start().nodes)
 
     def ask(self, method, **params):
         return self.clients.ask_all([(self.dice.randrange(3), method, {"attributes": attributes, **params})

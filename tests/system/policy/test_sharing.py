@@ -72,7 +72,7 @@ class Borrowing(case.Case):
             self.assertGreater(admitted["a"], 75 * seconds)
 
     def test_a_settle_above_the_estimate_leaves_the_quiet_their_half(self):
-        nodes = self.region(LIMITS, deadline="1s").start().nodes
+        nodes = self.pool(self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE).start().nodes).clients
         for lender in KEYS:
             def ask(method, team, cost, lender=lender, **more):
                 attributes = {"lender": lender, "team": team}
@@ -100,7 +100,7 @@ class Borrowing(case.Case):
 
 class Waiting(case.Case):
     def test_calls_at_once_get_turns_of_their_own(self):
-        region = self.region(LIMITS, deadline="1s").start()
+        region = self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE).start()
         pool = self.pool(region.nodes)
         accounts = range(30)
         first = pool.ask_all([(0, "check", case.check({"account": account})) for account in accounts])
@@ -129,14 +129,14 @@ class Waiting(case.Case):
         self.assertEqual(str(refusal.exception), f"INVALID_ARGUMENT: {error}")
 
     def test_a_waiting_key_does_not_hold_up_a_shared_bucket(self):
-        nodes = self.region(LIMITS, deadline="1s").start().nodes
+        nodes = self.pool(self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE).start().nodes).clients
         self.assertEqual([turn(node, account="a", tenant="a") for node in nodes], [0, 10, 20])
         for key in KEYS:
             self.assertEqual(turn(nodes[key % 3], account=key, tenant=key), 0)
             self.assertEqual(nodes[key % 3].ask("check", attributes={"tenant": key})["action"], "allow")
 
     def test_a_cancelled_turn_is_given_back_only_if_nobody_is_behind_it(self):
-        nodes = self.region(LIMITS, deadline="1s").start().nodes
+        nodes = self.pool(self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE).start().nodes).clients
         for key in KEYS:
             def cancel(hour, key=key):
                 return self.dice.choice(nodes).ask("refund", attributes={"provider": key, "tenant": key}, cost=1,
@@ -155,10 +155,11 @@ class Waiting(case.Case):
     def test_a_queue_has_room_for_4096_gaps(self):
         """Each call waits 10 minutes longer than the last for its account, which leaves a gap at the provider."""
         limits = case.limits_file("name: account, key: [account], rate: 1/10m", "name: provider, rate: 1/m")
-        node = self.region(limits, size=1, deadline="5s", counters="1M").start().nodes[0]  # it takes 12,000 cells
+        node = self.region(limits, size=1, counters="1M").start().nodes[0]  # it takes 12,000 cells
+        client, = self.pool([node]).clients
 
         def ask():
-            return node.ask("check", attributes={"account": "a"}, max_wait_ms=2**32 - 1)
+            return client.ask("check", attributes={"account": "a"}, max_wait_ms=2**32 - 1)
 
         self.assertTrue(all(ask()["allowed"] for _ in range(1 + 4096)))
         denial = ask()
@@ -167,7 +168,7 @@ class Waiting(case.Case):
 
     def test_a_plain_refund_gives_no_turn_out_twice(self):
         """As the C client and released clients cancel."""
-        nodes = self.region(LIMITS, deadline="1s").start().nodes
+        nodes = self.pool(self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE).start().nodes).clients
         for key, more in zip(KEYS, itertools.cycle(({}, {"age_ms": 20}, {"limits": ["provider"]}))):
             def refund(key=key, cost=1, **more):
                 return self.dice.choice(nodes).ask("refund", attributes={"provider": key, "tenant": key}, cost=cost,
@@ -194,7 +195,7 @@ class Waiting(case.Case):
 
     def test_delayed_and_undelayed_calls_share_one_burst(self):
         """Ten calls wait 2 s for their own keys, while others ask all the time."""
-        region = self.region(LIMITS, deadline="1s").start()
+        region = self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE).start()
         pool, calls = self.pool(region.nodes), []
 
         def ask(requests, **more):
@@ -215,7 +216,7 @@ class Waiting(case.Case):
                 self.assertLessEqual(within, 10 + 10 * max(0, end - begin + 0.002))
 
     def test_debt_survives_a_handover_and_a_restart(self):
-        region = self.region(LIMITS, deadline="1s").start()
+        region = self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE).start()
         counters = [{name: key} for name in ("provider", "kept") for key in KEYS]
 
         def expect_turns(what):
@@ -236,7 +237,7 @@ class Waiting(case.Case):
 
 class Loose(case.Case):
     def test_loans_and_debt_count_in_the_other_region(self):
-        world = regions.World(case.OPTIONS.build, self.folder, LOOSE_LIMITS, names=("eu", "us"), size=1, deadline="5s")
+        world = regions.World(case.OPTIONS.build, self.folder, LOOSE_LIMITS, names=("eu", "us"), size=1)
         self.enterContext(world).start()
         here, there = world.nodes("eu")[0], world.nodes("us")[0]
         cluster.until("the regions are linked", lambda: all(

@@ -27,7 +27,6 @@ limits:
 """
 LONG = FILE % "1h"
 CONNECTIONS = 4  # to each node, so that its workers share them
-PATIENT = {"deadline": "5s"}
 
 
 def signal_of(node, name):
@@ -70,10 +69,7 @@ class Signals(case.Case):
         """A node without gossip."""
         region = self.region(limits, size=1, workers=workers)
         node = region.nodes[0]
-        with open(node.file, "w", encoding="utf-8") as file:
-            file.write(f'node: {{name: n1, region: eu, data: {node.data}, workers: {workers}}}\n'
-                       f'limits: {region.limits_file}\n'
-                       f'listen: {{rpc: "{node.host}:{node.rpc_port}"}}\nmemory: {{counters: 20k}}\n')
+        node.write(standalone=True)
         node.start()
         return region
 
@@ -108,7 +104,7 @@ class Signals(case.Case):
         self.open_and_recover(self.alone(LONG, 3))
 
     def test_a_breaker_of_a_region(self):
-        self.open_and_recover(self.region(LONG, workers=2, **PATIENT).start())
+        self.open_and_recover(self.region(LONG, workers=2).start())
 
     def test_a_lone_node_keeps_its_signals_over_a_restart(self):
         node = self.alone(LONG, 2).nodes[0]
@@ -132,7 +128,7 @@ class Signals(case.Case):
             node.ask("signals.set", name="payments", value=1)
 
     def test_signals_stay_in_their_region_and_a_new_node_learns_them(self):
-        world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, LONG, ("eu", "us"), 2, **PATIENT))
+        world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, LONG, ("eu", "us"), 2))
         world.start()
         eu, us = self.pool(world.nodes("eu")), self.pool(world.nodes("us"))
         report(eu, 500, 24)
@@ -154,7 +150,7 @@ class Signals(case.Case):
 
 class Counters(case.Case):
     def test_budgets_and_lease_ages_survive_hand_over_and_restart(self):
-        region = self.region(LONG, workers=2, **PATIENT).start()
+        region = self.region(LONG, workers=2, deadline=cluster.COUNTING_DEADLINE).start()
         services = [f"s{i}" for i in range(6)]
 
         def admitted(service, times, **more):

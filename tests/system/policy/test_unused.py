@@ -71,7 +71,7 @@ class Status(case.Case):
 
     def test_a_lone_node_with_several_workers(self):
         plain = FILE.partition("\n")[2]  # without a policy, matches are cached
-        region = self.region(plain, size=1, workers=3).start()
+        region = self.region(plain, size=1, workers=3, deadline=cluster.COUNTING_DEADLINE).start()
         node = region.nodes[0]
         send(node, MANY - 1)
         self.assertEqual(unused(node), {})
@@ -100,15 +100,16 @@ class Status(case.Case):
         self.assertEqual(unused(node), {})
 
     def test_a_region_agrees_whoever_owns_the_counter(self):
-        region = self.region(FILE, deadline="5s").start()
+        region = self.region(FILE, deadline=cluster.COUNTING_DEADLINE).start()
         owner = region.nodes[0].ask("check", attributes={"org": "acme"})["node"]
         first, second, third = sorted(region.nodes, key=lambda node: node.name != owner)
 
         def all_name(limits):
             cluster.until(f"all name {limits}", lambda: all(set(unused(node)) == limits for node in region.nodes))
 
+        client, = self.pool([second]).clients
         for _ in range(3 * MANY):  # decided where they arrive, since no limit applies
-            second.ask("check", attributes={"ip": "192.0.2.1"})
+            client.ask("check", attributes={"ip": "192.0.2.1"})
         all_name({"typo", "rare"})
         third.ask("check", attributes={"ORG": "acme"})
         all_name({"rare"})

@@ -11,7 +11,6 @@ import subprocess
 import sys
 import tempfile
 import time
-import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
 import case  # noqa: E402  its folder is known only now
@@ -67,8 +66,8 @@ def figures(node, key, accuracy="exact"):
 
 
 def headroom(node, *arguments, stdin=None):
-    return subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), *arguments, "--node",
-                           f"{node.host}:{node.rpc_port}"], input=stdin, capture_output=True, check=False, timeout=120)
+    return subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), *arguments, *node.options()],
+                          input=stdin, capture_output=True, check=False, timeout=120)
 
 
 class Figures(case.Case):
@@ -78,14 +77,15 @@ class Figures(case.Case):
                              {"charged": True})
 
     def await_figures(self, nodes, used, previous, accuracy="exact"):
-        for node in nodes:
+        for node, client in zip(nodes, self.pool(nodes).clients):
             for key in KEYS:
                 cluster.until(f"{key} has {used} and {previous} at {node.region} {node.name}",
-                              lambda node=node, key=key: figures(node, key, accuracy) == [(used, previous)] * 2)
+                              lambda client=client, key=key: figures(client, key, accuracy) == [(used, previous)] * 2)
+            client.close()
 
 
 class Region(Figures):
-    def start(self, size, workers, deadline):
+    def start(self, size, workers, deadline=None):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         region = self.enterContext(cluster.Cluster(case.OPTIONS.build, folder, LIMITS, size, deadline=deadline,
                                                    workers=workers))
@@ -93,7 +93,7 @@ class Region(Figures):
         return region.start()
 
     def test_the_last_day_outlives_a_takeover_a_restart_and_the_whole_region(self):
-        region = self.start(3, 2, "1s")
+        region = self.start(3, 2, deadline=cluster.COUNTING_DEADLINE)
         go_to_yesterday(region.nodes)
         self.charge(region.nodes[0], 1300)
         self.await_figures(region.nodes, 1300, None)
@@ -123,7 +123,7 @@ class Region(Figures):
         self.await_figures(region.nodes, 0, 1300, "loss")
 
     def test_a_quota_in_shadow_counts_its_excess_while_the_owner_is_silent(self):
-        region = self.start(3, 1, "1s")
+        region = self.start(3, 1)
         node = region.nodes[0]
 
         def used(key):
@@ -132,17 +132,18 @@ class Region(Figures):
             except rpc.Refused:
                 return 0
 
+        client, = self.pool([node]).clients
         region.nodes[2].kill()
-        client = node.client()
-        self.addCleanup(client.close)
+        answers = []
         for cost in (900, 400):
-            answers = client.ask_all([("check", {"attributes": {"meter": key}, "cost": cost}) for key in KEYS])
-            self.assertTrue(all(answer["allowed"] for answer in answers))
+            answers += client.ask_all([("check", {"attributes": {"meter": key}, "cost": cost}) for key in KEYS])
+        self.assertTrue(all(answer["allowed"] for answer in answers))
+        self.assertTrue(any("degraded" in answer for answer in answers), "no check found its owner silent")
         for key in KEYS:
             cluster.until(f"{key} has used 1300", lambda key=key: used(key) == 1300)
 
     def test_hot_blocks_are_not_usage(self):
-        region = self.start(3, 1, "5s")
+        region = self.start(3, 1, deadline=cluster.COUNTING_DEADLINE)
         pool = self.pool(region.nodes)
         admitted = 0
 
@@ -205,12 +206,9 @@ class Command(case.Case):
     @classmethod
     def setUpClass(cls):
         cls.folder = cls.enterClassContext(tempfile.TemporaryDirectory())
-        region = cls.enterClassContext(cluster.Cluster(case.OPTIONS.build, cls.folder, LIMITS, 1, deadline="5s",
-                                                       workers=3))
+        region = cls.enterClassContext(cluster.Cluster(case.OPTIONS.build, cls.folder, LIMITS, 1, workers=3,
+                                                       deadline=cluster.COUNTING_DEADLINE))
         cls.node = region.nodes[0]
-        file = pathlib.Path(cls.node.file)
-        door = f'listen: {{api: "{cls.node.host}:{cls.node.http_port}", '
-        file.write_text(file.read_text(encoding="utf-8").replace("listen: {", door), encoding="utf-8")
         region.start()
         for key, cost in cls.SPENT.items():
             cls.node.ask("charge", attributes={"api_key": key}, cost=cost)
@@ -223,8 +221,7 @@ class Command(case.Case):
     def test_the_limit_is_that_of_the_attributes_and_rules_hide_nothing(self):
         body = json.dumps({"attributes": {"api_key": "k1", "plan": "pro", "exports": 77, "banned": True},
                            "limits": ["calls", "exports"]}).encode()
-        with urllib.request.urlopen(f"http://{self.node.host}:{self.node.http_port}/v1/usage", body, 30) as answer:
-            rows = json.load(answer)["limits"]
+        rows = json.loads(self.node.fetch("/v1/usage", body, door="api").text)["limits"]
         self.assertEqual([(row["used"], row["limit"]) for row in rows], [(1300, 5000), (0, 77)])
         self.node.ask("overrides.set", limit="calls", attributes={"api_key": "vip"}, amount=9000)
         for params in ({}, {"limits": ["calls"]}):
