@@ -3,6 +3,7 @@ import json
 import os
 import random
 import shutil
+import signal
 import ssl
 import subprocess
 import time
@@ -52,7 +53,7 @@ class Case(cli.Case):
     def kill(self, *names):
         for name in names:
             self.processes[name].kill()
-            self.processes[name].wait()
+            self.assertEqual(self.processes[name].wait(), -signal.SIGKILL, f"{name} had ended by itself")
 
     def at(self, name, *arguments):
         """Runs a command as on that node. Returns what it printed."""

@@ -4,36 +4,29 @@ import resource
 import shutil
 import re
 import signal
-import socket
 import subprocess
 import sys
 import time
-import urllib.request
 
 import cli
 
-sys.path.insert(0, os.path.join(cli.SOURCE, "tests", "lib", "py"))
-import rpc  # noqa: E402  its folder is known only now
+sys.path.insert(0, os.path.join(cli.SOURCE, "tests", "system", "region"))
+import cluster  # noqa: E402  its folder is known only now
+import credentials  # noqa: E402
+import rpc  # noqa: E402
+import scrape  # noqa: E402
 
 HEADROOMD = os.path.join(os.path.dirname(cli.HEADROOM), "headroomd")
 WAIT_S = 60
 
 
-def free_ports(count):
-    """They may be taken again before they are used, which is rare."""
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [one.getsockname()[1] for one in sockets]
-    for one in sockets:
-        one.close()
-    return ports
-
-
 class Node:
     """A headroomd as a child, which serves when this returns. A shell between may change what it starts with."""
 
-    def __init__(self, case, before="", data="data", listen="rpc: '127.0.0.1:0'", text=""):
-        case.write("node.yaml", f"node: {{name: n1, region: eu, data: {data}}}\n"
-                                f"listen: {{{listen}}}\n{text}")
+    def __init__(self, case, before="", text=""):
+        case.write("node.yaml", "node: {name: n1, region: eu, data: data}\nlisten: {rpc: '127.0.0.1:0'}\n"
+                                f"auth: {{tokens_file: {credentials.TOKENS_FILE}}}\n"
+                                f"tls: {{rpc: {cluster.flow(credentials.identity('127.0.0.1'))}}}\n{text}")
         self.path = os.path.join(case.folder, "log")
         with open(self.path, "wb") as log:
             # pylint: disable-next=consider-using-with
@@ -44,6 +37,10 @@ class Node:
     def log(self):
         with open(self.path, encoding="utf-8") as file:
             return file.read()
+
+    def client(self):
+        port = int(re.search(r" rpc=127\.0\.0\.1:(\d+)", self.log())[1])
+        return rpc.Client(port, WAIT_S, context=credentials.client_context(), token=credentials.TOKENS["admin"])
 
     def end(self, number):
         if self.process.returncode is None:
@@ -104,12 +101,12 @@ class Daemon(cli.Case):
         self.write("l.yaml", "limits:\n  - {name: q, key: [k], algorithm: quota, quota: 100/year}\n")
         lives = []
         for number in (signal.SIGTERM, signal.SIGKILL, signal.SIGTERM):
-            port, = free_ports(1)
-            node = self.serve(listen=f"rpc: '127.0.0.1:{port}'", text="limits: l.yaml\n")
-            client = rpc.Client(port, WAIT_S)
+            node = self.serve(text="limits: l.yaml\n")
+            client = node.client()
             lives.append([client.ask("check", attributes={"k": str(i)}, cost=7, id=f"id{i}") for i in range(50)])
             client.close()
-            time.sleep(1)  # more than the flush interval and the commit behind it
+            if number == signal.SIGKILL:
+                time.sleep(1)  # more than the flush interval and the commit behind it
             node.end(number)
         self.assertEqual([answer["limits"][0]["remaining"] for answer in lives[0]], 50 * [93])
         self.assertEqual(lives[1:], 2 * lives[:1])
@@ -142,7 +139,7 @@ class Daemon(cli.Case):
     def test_a_store_that_cannot_grow_is_told_of_in_the_log_once_and_at_the_end(self):
         self.write("l.yaml", "limits:\n  - {name: q, key: [k], algorithm: quota, quota: 1/year}\n")
         node = self.serve(before="ulimit -f 128;", text="limits: l.yaml\n")
-        client = rpc.Client(int(re.search(r" rpc=127\.0\.0\.1:(\d+)", node.log())[1]), WAIT_S)
+        client = node.client()
         self.addCleanup(client.close)
         for hundred in range(50):
             requests = [{"attributes": {"k": f"{hundred} {i}"}} for i in range(100)]
@@ -156,7 +153,7 @@ class Daemon(cli.Case):
     def test_damaged_counters_are_told_of_with_how_many_there_may_have_been(self):
         self.write("l.yaml", "limits:\n  - {name: q, key: [k], algorithm: quota, quota: 1/year}\n")
         node = self.serve(text="limits: l.yaml\n")
-        client = rpc.Client(int(re.search(r" rpc=127\.0\.0\.1:(\d+)", node.log())[1]), WAIT_S)
+        client = node.client()
         for thousand in range(10):
             client.ask("check_many", requests=[{"attributes": {"k": f"{thousand} {i}"}} for i in range(1000)])
         client.close()
@@ -174,7 +171,7 @@ class Daemon(cli.Case):
         self.assertIsNotNone(told, node.log())
         restored = int(re.search(r" restored=(\d+)", node.log().splitlines()[-1])[1])
         self.assertGreaterEqual(restored + int(told[3]), 10000)
-        client = rpc.Client(int(re.findall(r" rpc=127\.0\.0\.1:(\d+)", node.log())[-1]), WAIT_S)
+        client = node.client()
         self.addCleanup(client.close)
         store = client.ask("status")["store"]
         self.assertEqual((store["damaged_records"], store["damaged_bytes"]), (int(told[1]), int(told[2])))
@@ -183,13 +180,12 @@ class Daemon(cli.Case):
         """Each keeps requests waiting for some ms."""
         limits = "".join(f"  - {{name: l{i}, key: [k{i}], algorithm: quota, quota: 1/day}}\n" for i in range(5000))
         self.write("l.yaml", f"limits:\n{limits}")
-        port, = free_ports(1)
-        node = self.serve(listen=f"rpc: '127.0.0.1:{port}'", text="limits: l.yaml\n")
+        node = self.serve(text="limits: l.yaml\n")
         self.write("l.yaml", "limits:\n  - {name: last, algorithm: quota, quota: 1/day}\n" + limits)
         for _ in range(200):
             node.process.send_signal(signal.SIGHUP)
             time.sleep(0.001)
-        client = rpc.Client(port, WAIT_S)
+        client = node.client()
         self.addCleanup(client.close)
         self.until(lambda: client.ask("status")["limits"]["count"] == 5001)
         self.assertLess(node.log().count("event=reloaded"), 100)
@@ -205,15 +201,14 @@ class Daemon(cli.Case):
     def test_changes_of_limits_that_come_together_keep_nobody_waiting_for_all_of_them(self):
         limits = "".join(f"  - {{name: l{i}, key: [k{i}], algorithm: quota, quota: 1/day}}\n" for i in range(5000))
         self.write("l.yaml", f"limits:\n{limits}")
-        port, = free_ports(1)
-        self.serve(listen=f"rpc: '127.0.0.1:{port}'", text="limits: l.yaml\n")
-        changer, other = rpc.Client(port, WAIT_S), rpc.Client(port, WAIT_S)
+        node = self.serve(text="limits: l.yaml\n")
+        changer, other = node.client(), node.client()
         self.addCleanup(changer.close)
         self.addCleanup(other.close)
         put = {"algorithm": "gcra", "rate": "1/s"}
         changer.socket.sendall(b"".join(rpc.pack([0, i, "limits.put", [{"name": f"p{i}", **put}]]) for i in range(50)))
         self.assertEqual(changer.next(), (0, None, {"name": "p0", "algorithm": "gcra", "rate": "1/s", "burst": 1}))
-        self.assertEqual(changer.data, b"")  # the others are not carried out yet
+        self.assertEqual(changer.answers(), [])  # the others are not carried out yet
         other.ask("check", attributes={"k1": "x"})
         self.assertEqual([changer.next()[1] for _ in range(49)], [None] * 49)
 
@@ -243,20 +238,15 @@ class Daemon(cli.Case):
         self.assertEqual(node.end(signal.SIGTERM), 0)
 
     def test_the_metrics_count_errors_by_code_and_the_store(self):
-        self.write("secret", "one secret of some length")
-        os.chmod(os.path.join(self.folder, "secret"), 0o600)
-        self.write("l.yaml", "limits:\n  - {name: q, key: [k], algorithm: quota, quota: 9/year}\n")
-        ports = free_ports(3)
-        listen = "rpc: '127.0.0.1:{}', http: '127.0.0.1:{}', gossip: 'tcp://127.0.0.1:{}'"
-        node = self.serve(listen=listen.format(*ports),
-                          text="limits: l.yaml\ncluster: {secret_file: secret, join: ['tcp://127.0.0.1:1']}\n")
-        client = rpc.Client(ports[0], WAIT_S)
+        limits = "limits:\n  - {name: q, key: [k], algorithm: quota, quota: 9/year}\n"
+        region = self.enterContext(cluster.Cluster(os.path.dirname(cli.HEADROOM), self.folder, limits))
+        node = region.nodes[0].start()
+        client = node.client()
         self.addCleanup(client.close)
         self.assertRaises(rpc.Refused, client.ask, "check", attributes={"k": "1"})  # it still looks for the others
         for method, params in (("limits.get", {"name": "none"}), ("limits.get", {}), ("limits.put", {}), ("nope", {})):
             self.assertRaises(rpc.Refused, client.ask, method, **params)
-        with urllib.request.urlopen(f"http://127.0.0.1:{ports[1]}/metrics", timeout=WAIT_S) as answer:
-            page = dict(line.rsplit(" ", 1) for line in answer.read().decode().splitlines() if line[0] != "#")
+        page = dict(line.rsplit(" ", 1) for line in scrape.text(node).splitlines() if line[0] != "#")
         errors = {code: int(page[f'headroom_errors_total{{code="{code}"}}'])
                   for code in ("NOT_FOUND", "INVALID_ARGUMENT", "UNIMPLEMENTED", "UNAVAILABLE")}
         self.assertEqual(errors, {"NOT_FOUND": 1, "INVALID_ARGUMENT": 2, "UNIMPLEMENTED": 1, "UNAVAILABLE": 1})

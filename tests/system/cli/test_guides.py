@@ -67,7 +67,7 @@ class Guides(cli.Case):
                 self.assertRegex(self.prints("config", "check", "limits.yaml"), r"^limits.yaml: ok")
 
     def serve(self, limits):
-        """Starts a node, and returns its address."""
+        """Starts a node with --dev, as a reader of the guides does, and returns its address."""
         daemon = os.path.join(os.path.dirname(cli.HEADROOM), "headroomd")
         node = self.enterContext(subprocess.Popen(
             [daemon, "--dev", "--rpc", "127.0.0.1:0", "--limits", self.write("limits.yaml", limits)],

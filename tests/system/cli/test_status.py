@@ -80,8 +80,8 @@ class Cluster(Case):
         idle = self.status("eu-1")
         self.assertTrue(idle["caps"]["regions"][0]["up"])
         self.assertNotIn("problems", self.at("eu-1", "status"))
-        for _ in range(100):
-            self.at("eu-1", "check", "other=1")
+        self.write("other", '{"attributes": {"other": "1"}}')
+        self.prints("bench", "--file", "other", "--requests", "100", "--connections", "1", "--profile", "eu-1/client")
         self.until(lambda: self.status("eu-1"), lambda status: status["unused_limits"])
         seen |= paths(self.status("eu-1"))
 
