@@ -1,5 +1,6 @@
 """The tests of each released client, from the repository's history, against today's client and node. They include that
-release's examples and conformance suite. Exactly those in released/CLIENT.txt must fail.
+release's examples and conformance suite. Exactly those in released/CLIENT.txt must fail. A test file of the C
+or Python client that several releases have in common runs once.
 
     python3 released_clients.py BUILD [c|python|go|node]..."""
 import json
@@ -17,6 +18,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 RELEASES = "71c0c58", "0a5154af", "9243b2af", "8bbea850"
 BUILT = "node_modules", "dist", "__pycache__"
+RESULTS = {}  # by identity()
 
 
 def run(folder, *command, **environment):
@@ -44,10 +46,27 @@ def unittest_result(name, status, output):
     return name, status, output, count, {test.replace("__main__", name) for test in failed}
 
 
+def identity(file):
+    """Equal for test files of two releases that have the same text, and the same beside them but for other tests. One
+    that may read its release's pages or examples is like no other."""
+    text = file.read_text()
+    if re.search(r"docs|README|examples", text):
+        return file
+    used = [other for other in sorted(file.parent.glob("*.py"))
+            if other == file or other.stem in text or not other.name.startswith("test_")]
+    return file.name, *(other.read_text() for other in used)
+
+
+def run_once(file, *arguments, **environment):
+    if (key := identity(file)) not in RESULTS:
+        RESULTS[key] = run(*arguments, **environment)
+    return RESULTS[key]
+
+
 def c(tree, build):
     """The tests drive libheadroom through the small applications of today's build."""
     for file in sorted(tree.glob("tests/system/client/test_*.py")):
-        yield unittest_result(file.stem, *run(tree, sys.executable, "-B", file, build))
+        yield unittest_result(file.stem, *run_once(file, tree, sys.executable, "-B", file, build))
 
 
 def python(tree, build):
@@ -56,8 +75,9 @@ def python(tree, build):
     source, tests = tree / "clients/python/src", tree / "tests/interop/python_client"
     path = os.pathsep.join(map(str, [source, tests.parent, tree / "tests/system/region"]))
     for file in sorted(tests.glob("test_*.py")):
-        yield unittest_result(file.stem, *run(tests, program, "-B", "-m", "unittest", file.stem, PYTHONPATH=path,
-                                              HEADROOM_BUILD=str(build), HEADROOM_INSTALLS=str(source)))
+        status, output = run_once(file, tests, program, "-B", "-m", "unittest", file.stem, PYTHONPATH=path,
+                                  HEADROOM_BUILD=str(build), HEADROOM_INSTALLS=str(source))
+        yield unittest_result(file.stem, status, output)
 
 
 def go(tree, build):
