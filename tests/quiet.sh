@@ -25,5 +25,6 @@ fi
 "$@" 2>&1 | "$filter" | sed -uE '
     /^\[[0-9]+\/[0-9]+\] /d
     /^(-- |Preset CMake variables:|  [A-Z_]+(:[A-Z]+)?="|ninja: no work to do|Test project |$)/d
+    /^Internal ctest changing into directory: /d
     /^ +Start +[0-9]+: /d
     /^ *[0-9]+\/[0-9]+ Test +#[0-9]+: .* Passed +[0-9.]+ sec$/d'

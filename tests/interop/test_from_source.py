@@ -54,7 +54,7 @@ class FromSource(unittest.TestCase):
             mkdir -p build/quickstart
             python3 -B tests/system/cli/test_readme.py "$PWD/build/demo/headroom" "$PWD" Pages.test_the_quickstart""")
         printed = self.run_in_source("""
-            apt-get update && apt-get install -y --no-install-recommends sudo python3 python3-msgpack curl
+            apt-get update && apt-get install -y --no-install-recommends sudo python3 curl
             useradd --create-home ann
             echo 'ann ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ann
             chown -R ann: .
