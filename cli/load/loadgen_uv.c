@@ -382,6 +382,8 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer
 
 static void take_ciphertext(struct connection *connection, struct hr_span ciphertext, uint64_t now_ns)
 {
+    struct hr_load *load = connection->load;
+    const bool was_handshaking = hr_tls_state(connection->tls) == HR_TLS_HANDSHAKING;
     size_t count = 0;
     do {
         size_t room = connection->load->plan.codec.input_bytes - connection->input_bytes;
@@ -391,6 +393,9 @@ static void take_ciphertext(struct connection *connection, struct hr_span cipher
     } while (count > 0 && connection->state == OPEN);
     if (hr_tls_state(connection->tls) == HR_TLS_FAILED) {
         disconnect(connection, "the TLS connection failed", hr_tls_failure(connection->tls));
+    } else if (was_handshaking && hr_tls_state(connection->tls) != HR_TLS_HANDSHAKING && !load->is_started) {
+        load->connected++;
+        load->progress_ns = now_ns;
     }
     flush(connection);
 }
@@ -434,7 +439,7 @@ static void on_connected(uv_connect_t *connecting, int status)
     }
     (void)uv_tcp_nodelay(&connection->tcp, 1); /* without it, it is only slower */
     connection->state = OPEN;
-    connection->load->connected++;
+    connection->load->connected += connection->tls == NULL; /* else after its handshake, which is not measured */
     put_control(connection, plan->codec.open(plan->codec.user, connection->codec_state));
     put_control(connection, plan->login);
     flush(connection);
