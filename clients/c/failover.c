@@ -144,7 +144,9 @@ static void ask_placement(struct headroom *client, struct hrc_call *check)
                                 .started_ms = check->started_ms,
                                 .timeout_ms = check->timeout_ms / 4,
                                 .attempt_ms = check->attempt_ms};
-        bool is_answered = attempt_at(client, &call, owner, PLACEMENT_MS_MAX) == ANSWERED;
+        /* A late connection is dropped, so the wait must cover a busy node's handshake. */
+        int64_t ms_max = client->connection.tls != NULL ? DIRECT_MS_MAX : PLACEMENT_MS_MAX;
+        bool is_answered = attempt_at(client, &call, owner, ms_max) == ANSWERED;
         check->waited_ms += call.waited_ms;
         hrc_owner_learn(owner, is_answered ? HEADROOM_OK : client->error.status, call.result);
     }

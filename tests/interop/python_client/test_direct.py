@@ -78,6 +78,13 @@ class Rules(unittest.TestCase):
         self.assertEqual(self.run_for(1000, 4), {(B, "check"): 1000})
         self.assertEqual(self.run_for(1000, 4), {(B, "check"): 1000, **{(node, "placement"): 1 for node in (A, B, C)}})
 
+    def test_the_wait_for_a_placement_has_time_for_a_tls_handshake(self):
+        for tls, wait in (None, 0.05), (ACCESS["tls"], 0.2):
+            self.setUp()
+            self.script.core.tls, self.events[C] = tls, SILENT
+            self.assertEqual(self.run_for(48)[C, "placement"], 1)
+            self.assertAlmostEqual(self.script.now, wait)
+
     def test_an_owner_that_fails_gets_one_request_whose_retry_keeps_the_id(self):
         for event in (SILENT, CLOSED, REFUSED, "UNAVAILABLE: x"):
             self.setUp()

@@ -7,6 +7,8 @@ import uuid
 
 import application as app
 import cluster
+import credentials
+import relay
 import scrape
 
 CHOSEN = [f"chosen-{number}" for number in range(16)]
@@ -25,6 +27,14 @@ def new_key():
 def checks_of(node):
     """How many checks the node has had from clients."""
     return sum(count for _, count in scrape.Samples([node]).find("requests_total", method="check"))
+
+
+class SlowToConnect(relay.Relay):
+    """Delays the handshake, as a busy node does."""
+
+    def lead(self, near):
+        time.sleep(0.06)
+        super().lead(near)
 
 
 class Direct(app.Case):
@@ -67,6 +77,14 @@ class Direct(app.Case):
         self.assertLessEqual(checks_of(victim) - before, 1)
         self.assertGreaterEqual(min(call("peek", key, 0).spent for key in keys), app.BURST - 1)
         cluster.until("the owner is asked again", lambda: self.goes_to_owners(call))
+
+    def test_a_client_learns_the_owners_in_spite_of_slow_handshakes(self):
+        nodes = self.start(3, deadline=cluster.COUNTING_DEADLINE)
+        relays = [self.enterContext(contextlib.closing(SlowToConnect(node.host, (node.host, node.rpc_port))))
+                  for node in nodes]
+        call = self.client(*(f"{self.region.host}:{one.port}" for one in relays), order=0,
+                           token=nodes[0].token("check"), tls_ca=credentials.ca())
+        cluster.until("the client knows the owners", lambda: self.goes_to_owners(call))
 
     def test_a_flag_keeps_a_client_at_one_node(self):
         nodes = self.start(3, deadline=cluster.COUNTING_DEADLINE)

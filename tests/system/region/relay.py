@@ -36,6 +36,7 @@ class Relay:
             return
         self.sockets.append(far)
         for source, sink, copies in ((near, far, self.heard), (far, near, self.told)):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             copies.append(bytearray())
             threading.Thread(target=self.pass_on, args=(source, sink, copies[-1]), daemon=True).start()
 

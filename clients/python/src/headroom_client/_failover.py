@@ -47,7 +47,7 @@ THROTTLE_IDS_AFTER = 30.0  # Once a throttle's id is refused, throttles have non
 REPORT_COSTS_AFTER = 30.0  # Likewise for a report's cost of 0, unless a decision is refundable before then.
 OUTAGE_NODES = 3  # So many nodes stand for all, since a call has no time for many more silent ones.
 WARNING_INTERVAL = 5.0
-PLACEMENT_WAIT = 0.05  # A call that asks a silent node for its placement is late by no more than this.
+PLACEMENT_WAIT = 0.05  # In cleartext, a call that asks a silent node for its placement is late by at most this.
 DIRECT_PATIENCE = 0.2  # Twice as long as an owner waits for another, since the current node can take over.
 
 
@@ -322,7 +322,8 @@ class Failover:
     def _ask_placement(self, owners: Owners, deadline: float) -> Steps[None]:
         if node := owners.next_to_ask():
             request = Request("placement", {}, self.timeout)
-            wait = min(PLACEMENT_WAIT, self.patience)
+            # A late connection is dropped, so the wait must cover a busy node's handshake.
+            wait = min(DIRECT_PATIENCE if self.tls else PLACEMENT_WAIT, self.patience)
             yield from self._attempt(node, [request], min(deadline, self.deadline_clock() + wait))
             owners.learn(node, request.outcome)
 
