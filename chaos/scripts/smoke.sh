@@ -246,7 +246,7 @@ printf '%s\n' "48861 496 stop us" "56495 42132 stop us-1" >"$folder/schedule"
 sim --seed 144701276741780 --regions 4 --nodes 1 --lasts 120s --rps 30 --keys 1000 --flush 10ms --workers 1 --route 0 \
     --policy --schedule "$folder/schedule"
 # Run-time overrides are set and deleted under faults.
-sim --seed "$first" --regions 2 --nodes 3 --workers 2 --rps 30 --lasts 90s --limits chaos/defects/overrides.yaml
+sim --seed 600 --regions 2 --nodes 3 --workers 2 --rps 30 --lasts 90s --limits chaos/defects/overrides.yaml
 # Each worker of a node without a copy admits one request that costs the whole burst.
 sim --seed 144701276742057 --regions 1 --nodes 2 --workers 3 --rps 1000 --lasts 90s \
     --limits chaos/defects/stored.yaml --faults crash,stop,pause,disk-slow,disk-fail,disk-full
