@@ -306,7 +306,7 @@ def main():
     print(f"{', '.join(plan.link.faults)}; {plan.checks_per_s} checks a second on {plan.keys} keys for {plan.load_s} s",
           flush=True)
     with wan.World(build, LIMITS, 3, plan.link.faults, counters=QUOTAS_PER_KEY * plan.keys + 20_000,
-                   deadline=cluster.COUNTING_DEADLINE) as world:
+                   deadline=wan.DEADLINE) as world:
         trial = Trial(build, plan, world)
         trial.run()
     if trial.violated:

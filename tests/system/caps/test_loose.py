@@ -1,5 +1,6 @@
 """Loose caps on three regions of real nodes with two workers each, 40 ms apart. Waits for conditions, not for times."""
 import os
+import pathlib
 import signal
 import sys
 import tempfile

@@ -286,8 +286,9 @@ class Unreachable(Client):
                            *command, "--node", address)
 
     def test_no_such_host(self):
-        message = r"^headroom: the node cannot be reached: .+ \(no-such-host\.invalid:7400\)\n$"
-        result = self.run_headroom("status", "--node", "no-such-host.invalid:7400")
+        label = "x" * 64  # too long for DNS, so no query leaves the machine
+        message = rf"^headroom: the node cannot be reached: .+ \({label}\.invalid:7400\)\n$"
+        result = self.run_headroom("status", "--node", f"{label}.invalid:7400")
         self.assertRegex(result.stderr.decode(), message)
         self.assertEqual(result.returncode, 3)
 

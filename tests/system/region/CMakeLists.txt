@@ -1,11 +1,11 @@
 # Regions of real nodes: on loopback, and for `wan` over links that act on packets, as root.
-headroom_divide(caps Loads)
+headroom_divide(caps rate=Caps.test_a_rate_is_held_wherever_the_load_comes_from,Loads)
 headroom_divide(changes Reserved Periodic)
 headroom_divide(dead_link three_nodes=ThreeNodesEach Cleartext OtherFaults Released figures=Figures,--strict)
 headroom_divide(notices Balances)
 headroom_divide(replacement OtherWays)
 headroom_divide(returns RunTimeChanges)
-headroom_divide(usage_faults Starved) # the script runs its other cases side by side
+headroom_divide(usage_faults Network Reserved Settling Starved)
 headroom_divide(wan Reports Released Reboots FullSize Sustained)
 headroom_scripts(region region EXCEPT overload)
 

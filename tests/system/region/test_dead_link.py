@@ -46,7 +46,7 @@ class Case(case.Case):
         """old: the regions that run release 0.3.0."""
         folder = tempfile.mkdtemp(dir=self.folder)
         released = os.environ.get("HEADROOM_RELEASED_BUILD") or os.path.join(case.OPTIONS.build, "..", "released")
-        with gossip_links.World(case.OPTIONS.build, folder, LIMITS, names, deadline=cluster.COUNTING_DEADLINE,
+        with gossip_links.World(case.OPTIONS.build, folder, LIMITS, names, deadline=wan.DEADLINE,
                                 **options) as self.world:
             for name in old:
                 self.world.regions[name].program = os.path.join(released, "level-five", "headroomd")

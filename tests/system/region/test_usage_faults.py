@@ -506,8 +506,7 @@ class Marks(Usage):
 
     def test_a_standalone_node_marks_its_figures_after_a_crash_but_not_after_a_stop(self):
         node = self.region(case.limits_file(TOKENS), size=1).nodes[0]
-        file = pathlib.Path(node.file)
-        file.write_text(re.sub(r', gossip: "[^"]*"|cluster: .*\n', "", file.read_text("utf-8")), "utf-8")
+        node.write(standalone=True)
         node.start()
         self.spend([node], [call(name, 1000) for name in customers(20)])
         node.stop()

@@ -25,8 +25,7 @@ def admitted(answers):
 
 class Case(unittest.TestCase):
     def open(self, size, *faults, counters="200k"):
-        return self.enterContext(wan.World(BUILD, LIMITS, size, faults, counters=counters,
-                                           deadline=cluster.COUNTING_DEADLINE))
+        return self.enterContext(wan.World(BUILD, LIMITS, size, faults, counters=counters, deadline=wan.DEADLINE))
 
     def await_remaining(self, node, customers, units):
         missing = list(customers)

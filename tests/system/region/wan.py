@@ -14,6 +14,8 @@ from background import background
 
 CLONE_NEWNET = 0x40000000
 SKIPPED = 77
+# Tests of links count exactly, but a bad link between regions must not stall an owner for longer than this.
+DEADLINE = "1s"
 
 
 def require_root():
