@@ -16,7 +16,7 @@ import programs
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-RELEASES = "71c0c58", "0a5154af", "9243b2af", "8bbea850"
+RELEASES = "71c0c58", "0a5154af", "9243b2af", "8bbea850", "88b2cbce"
 BUILT = "node_modules", "dist", "__pycache__"
 RESULTS = {}  # by identity()
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # check_tidy.sh BUILD BASE: clang-tidy on the C files that differ from the commit BASE, and for each such header on one
-# file that includes it. If BASE names no commit, on all files.
+# file that includes it. If BASE names no commit, or has another .clang-tidy, on all files.
 set -euo pipefail
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)"
 build=${1:?usage: check_tidy.sh BUILD BASE} base=$2
@@ -20,12 +20,13 @@ changed_sources() {
     done | sort -u
 }
 
-if commit=$(repository rev-parse --quiet --short --verify "$base^{commit}"); then
+if commit=$(repository rev-parse --quiet --short --verify "$base^{commit}") &&
+    repository diff --quiet "$base" -- '*.clang-tidy'; then
     sources=$(changed_sources)
     echo "Left out: clang-tidy on all but the $(wc -w <<<"$sources") C files that have changed since $commit"
 else
     sources=$(sh tests/lint/files.sh '*.c')
-    echo "$base names no commit, so all C files are checked"
+    echo "$base names no commit, or has another .clang-tidy, so all C files are checked"
 fi
 
 for file in $sources; do
