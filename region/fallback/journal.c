@@ -17,7 +17,6 @@
 struct hr_journal *hr_journal_init(const struct hr_journal_config *config, struct hr_bump *bump)
 {
     struct hr_journal *journal = hr_bump_take(bump, 1, sizeof(*journal), 64), measured;
-    /* cppcheck-suppress uninitvar ; `measured` is only written */
     struct hr_journal *parts = journal != NULL ? journal : &measured;
     parts->entries = hr_bump_take(bump, config->entries_max, sizeof(*parts->entries), 64);
     parts->unsaved = hr_bump_take(bump, hr_journal_unsaved_max(config), sizeof(*parts->unsaved), 64);
