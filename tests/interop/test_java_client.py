@@ -3,7 +3,6 @@
     python3 test_java_client.py BUILD [UNITTEST_ARGUMENT...]"""
 import contextlib
 import functools
-import hashlib
 import json
 import os
 import pathlib
@@ -19,7 +18,8 @@ import unittest
 
 import gateway
 import programs
-from gateway import cluster
+import sources
+from gateway import cluster, credentials
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 MODULE = ROOT / "clients" / "java"
@@ -40,12 +40,20 @@ def run(folder, *command, env=ENVIRONMENT):
 
 @functools.cache
 def target():
-    """The folder in which Maven has compiled the client and its tests."""
-    folder = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
-    run(MODULE, "mvn", "--batch-mode", "--quiet", f"-Dheadroom.target={folder}",
-        f"-Dmdep.outputFile={folder}/dependencies", "-DincludeScope=runtime", "test-compile",
-        "dependency:build-classpath")
-    return folder
+    """A copy of the folder in which Maven has compiled the client and its tests."""
+    def build(folder):
+        run(MODULE, "mvn", "--batch-mode", "--quiet", f"-Dheadroom.target={folder}",
+            f"-Dmdep.outputFile={folder}/dependencies", "-DincludeScope=runtime", "test-compile",
+            "dependency:build-classpath")
+
+    built = programs.fetched(BUILD, "java-tests", sources.digest(MODULE, pathlib.Path(__file__)), build)
+    return shutil.copytree(built, pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()), "target"))
+
+
+def write_profile(folder, nodes):
+    (folder / "nodes").write_text(",".join(nodes) + "\n")
+    (folder / "token").write_text(credentials.TOKENS["check"] + "\n")
+    shutil.copy(credentials.ca(), folder / "ca.pem")
 
 
 def dependencies():
@@ -78,9 +86,10 @@ class Project(unittest.TestCase):
         self.assertIn("Tests run: 1, Failures: 0, Errors: 0", run(app, "mvn", "--batch-mode", "test", env=env))
 
         [jar] = local.glob("headroom/headroom-client/*/*.jar")
-        region = self.enterContext(gateway.Region(BUILD, folder, files["limits.yaml"], size=1)).start()
+        omit = "auth", "tls.rpc"  # the README's application has neither
+        region = self.enterContext(gateway.Region(BUILD, folder, files["limits.yaml"], size=1, omit=omit)).start()
         printed = run(app, "java", *QUICK_START, "-cp", f"target/classes:{jar}:{dependencies()}", "App",
-                      f"{region.host}:{region.nodes[0].rpc_port}")
+                      region.nodes[0].address)
         self.assertRegex(printed, r"^go ahead\ngo ahead\nwait PT\S+\nholding a slot\n$")
 
     @staticmethod
@@ -145,8 +154,8 @@ class ThreeNodes(unittest.TestCase):
 
     def setUp(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.region = self.enterContext(gateway.Region(BUILD, folder, LIMITS, size=3)).start()
-        (folder / "nodes").write_text(",".join(f"{node.host}:{node.rpc_port}" for node in self.region.nodes))
+        self.region = self.enterContext(gateway.Region(BUILD, folder, LIMITS, deadline=cluster.COUNTING_DEADLINE))
+        write_profile(folder, [node.address for node in self.region.start().nodes])
         self.driver = self.enterContext(Driver(folder, self.TIMEOUT_S * 1000))
         self.driver.ask("open")
         self.driver.ask("load")
@@ -157,8 +166,9 @@ class ThreeNodes(unittest.TestCase):
         admitted = self.driver.ask("stop")
         cluster.until("all late charges are booked", lambda: all(
             node.ask("status")["cluster"]["fallback_pending"] == 0 for node in self.region.nodes))
-        self.assertEqual([self.region.nodes[0].ask("usage", attributes={"api_key": f"k{thread}"})["limits"][0]["used"]
-                          for thread in range(200)], admitted)
+        with gateway.one_connection(self.region.nodes[0]) as node:
+            self.assertEqual([node.ask("usage", attributes={"api_key": f"k{thread}"})["limits"][0]["used"]
+                              for thread in range(200)], admitted)
 
     def test_a_rolling_restart(self):
         for node in self.region.nodes:
@@ -181,16 +191,11 @@ class Secured(unittest.TestCase):
 
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        more = "auth: {tokens_file: tokens}\ntls: {rpc: {certificate: ca.pem, key: node.key}}\n"
-        region = self.enterContext(gateway.Region(BUILD, self.folder, LIMITS, more, size=1))
+        region = self.enterContext(gateway.Region(BUILD, self.folder, LIMITS, size=1))
         [self.node] = region.nodes
-        run(self.folder, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-            "-subj", "/CN=node", "-addext", "subjectAltName=DNS:node.test", "-keyout", "node.key", "-out", "ca.pem")
-        (self.folder / "tokens").write_text(f"check app {hashlib.sha256(b'right').hexdigest()}\n")
-        (self.folder / "token").write_text("right\n")
-        (self.folder / "nodes").write_text(f"node.test:{self.node.rpc_port}\n")
+        write_profile(self.folder, [f"headroom.internal:{self.node.rpc_port}"])
         addresses = [region.host, *(cluster.own_host() for _ in range(3))]  # the others refuse connections
-        self.hosts, self.record = self.folder / "hosts", "".join(f"{one} node.test\n" for one in addresses)
+        self.hosts, self.record = self.folder / "hosts", "".join(f"{one} headroom.internal\n" for one in addresses)
         self.hosts.write_text(self.record)
         self.start_node()
 

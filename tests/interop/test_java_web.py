@@ -127,10 +127,13 @@ class Examples(unittest.TestCase):
     def setUpClass(cls):
         suite.adapter("java")
         stack = cls.enterClassContext(contextlib.ExitStack())
-        cls.region = suite.new_region(stack, example("shop-limits.yaml") + MORE_LIMITS, size=3).start()
-        cls.nodes = ",".join(map(suite.address, cls.region.nodes))
+        cls.region = suite.new_region(stack, example("shop-limits.yaml") + MORE_LIMITS, size=3,
+                                      deadline=cluster.COUNTING_DEADLINE).start()
+        nodes = ",".join(node.address for node in cls.region.nodes)
+        access = suite.access(cls.region.nodes[0])
         # Failing open would hide a broken failover. The timeout is longer than the default, for a busy machine.
-        options = ["--server.address=127.0.0.1", "--server.port=0", f"--headroom.nodes={cls.nodes}",
+        options = ["--server.address=127.0.0.1", "--server.port=0", f"--headroom.nodes={nodes}",
+                   f"--headroom.token={access['token']}", f"--headroom.tls-ca={access['tls_ca']}",
                    "--headroom.fail-mode=closed", "--headroom.timeout=12s"]
         cls.shop = serve(stack, "Shop", {}, "shop.Shop", *options)
         routes = example("application.yaml").replace("8080", str(cls.shop))
@@ -217,13 +220,16 @@ class Examples(unittest.TestCase):
         self.assertEqual(self.runs() - before, total + 1)
         cluster.until("all late charges are booked", lambda: all(
             node.ask("status")["cluster"]["fallback_pending"] == 0 for node in self.region.nodes))
+        self.enterContext(suite.gateway.one_connection(self.region.nodes[0]))
         self.assertEqual([(self.used("per-key", api_key=key), self.used("per-user", user=f"pro-{key}", plan="pro"))
                           for key in outcomes],
                          [(2 * len(statuses), 10 * len(statuses)) for statuses in outcomes.values()])
 
     def test_the_filter_without_spring(self):
-        port = serve(self.enterContext(contextlib.ExitStack()), "Limits", {"Container.java": CONTAINER}, "Container",
-                     HEADROOM_NODES=self.nodes)
+        stack = self.enterContext(contextlib.ExitStack())
+        omit = "auth", "tls.rpc"  # the README's listener has neither
+        [node] = suite.new_region(stack, example("shop-limits.yaml") + MORE_LIMITS, omit=omit).start().nodes
+        port = serve(stack, "Limits", {"Container.java": CONTAINER}, "Container", HEADROOM_NODES=node.address)
         self.assertEqual(Caller(port, key=suite.new_key()).statuses(3, "/file"), [404, 404, 429])
 
 
