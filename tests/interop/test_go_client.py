@@ -47,7 +47,8 @@ class OwnTests(unittest.TestCase):
     def test_all_pass_and_none_is_skipped(self):
         for module in MODULES:
             with self.subTest(module.name):
-                done = subprocess.run(["go", "test", "-race", "-count=1", "-v", "./..."], cwd=module, check=False,
+                # With -trimpath, checkouts in different folders share Go's build cache.
+                done = subprocess.run("go test -race -trimpath -count=1 -v ./...".split(), cwd=module, check=False,
                                       env={**os.environ, "HEADROOMD": str(BUILD / "headroomd")}, text=True,
                                       stdout=subprocess.PIPE)
                 self.assertEqual(done.returncode, 0, done.stdout)
@@ -93,6 +94,8 @@ class Versions(unittest.TestCase):
 
 
 class Readme(unittest.TestCase):
+    """Its code has no TLS or token, so the node runs with --dev."""
+
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.folder / "limits.yaml").write_text(readme_block("yaml"))

@@ -14,6 +14,7 @@ import tempfile
 import unittest
 
 import programs
+import sources
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PACKAGE = ROOT / "clients" / "node"
@@ -49,6 +50,18 @@ def run(folder, *command):
     return done.stdout
 
 
+def dependencies():
+    """The packages of the client's lock file."""
+    def fetch(folder):
+        folder.mkdir()
+        for file in files:
+            shutil.copy(file, folder)
+        run(folder, "npm", "ci", "--ignore-scripts")
+
+    files = PACKAGE / "package.json", PACKAGE / "package-lock.json"
+    return programs.fetched(HEADROOMD.parent, "node-client", sources.digest(*files), fetch) / "node_modules"
+
+
 @contextlib.contextmanager
 def started(folder, pattern, *command):
     """Runs a server, and gives what the pattern finds in its output."""
@@ -82,7 +95,7 @@ class NodeClient(unittest.TestCase):
         run(cls.repository, *git, "init", "--quiet")
         run(cls.repository, *git, "add", ".")
         run(cls.repository, *git, "commit", "--quiet", "--no-gpg-sign", "--message", "test")
-        run(cls.source, "npm", "ci", "--ignore-scripts")
+        (cls.source / "node_modules").symlink_to(dependencies())
         run(cls.source, "npm", "pack", "--pack-destination", cls.folder)
 
     def application(self, name, *install):
@@ -119,7 +132,7 @@ class NodeClient(unittest.TestCase):
 
     @contextlib.contextmanager
     def example(self, script, code):
-        """Writes the code for a new node, and gives that node's address."""
+        """Writes the code for a new node, and gives that node's address. The README's code has no TLS or token."""
         with started(script.parent, r"headroomd: rpc ([\d.:]+)", HEADROOMD, "--dev", "--rpc", "127.0.0.1:0",
                      "--limits", "limits.yaml", "--data", tempfile.mkdtemp(dir=self.folder)) as address:
             code = re.sub(r"10\.0\.0\.\d:7400", address, code)
