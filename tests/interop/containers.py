@@ -80,9 +80,10 @@ class Image:
 
 
 class Container(cluster.Server):
-    """Gets an address that none has had before."""
+    """Gets an address that none has had before. The image, the chart and the Compose file ship without TLS and
+    tokens, so a test that adds them says how to ask it."""
     rpc_port = 7400
-    tls = token = None  # for asking it
+    tls = admin_token = None
 
     def __init__(self, image, name, version=4):
         self.image, self.name, self.process = image, name, None
@@ -130,11 +131,11 @@ class Container(cluster.Server):
             self.wait()
 
     def client(self):
-        client = super().client()
+        client = cluster.Client(self.host, self.rpc_port)
         if self.tls:
             client.socket = self.tls.wrap_socket(client.socket, server_hostname="headroom")
-        if self.token:
-            client.ask("auth", token=self.token)
+        if self.admin_token:
+            client.ask("auth", token=self.admin_token)
         return client
 
     def get(self, port, path, is_secure=False, token=None):

@@ -36,7 +36,7 @@ class Pod(containers.Container):
     def __init__(self, release, name, template):
         super().__init__(release.image, name, release.ip_version)
         self.release, self.template = release, template
-        self.tls, self.token = release.tls, release.token
+        self.tls, self.admin_token = release.tls, release.token
         self.spec = template["spec"]["containers"][0]
         self.folder = release.image.root.parent / self.namespace
         self.projected = {}

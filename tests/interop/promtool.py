@@ -3,16 +3,16 @@
     python3 promtool.py BUILD"""
 import os
 import pathlib
-import re
 import subprocess
 import sys
 import tempfile
-import urllib.request
 
 import programs
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib", "py"))
-import rpc  # noqa: E402  its folder is known only now
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "system", "region"))
+import cluster  # noqa: E402  its folder is known only now
+import rpc
+import scrape
 
 LIMITS = """limits:
   - {name: key-rps, key: [api_key], algorithm: token_bucket, rate: 5/s, burst: 5}
@@ -35,19 +35,10 @@ def use(client):
 
 
 def metrics(build, folder):
-    limits = folder / "limits.yaml"
-    limits.write_text(LIMITS)
-    with subprocess.Popen([build / "headroomd", "--dev", "--data", folder / "data", "--limits", limits, "--rpc",
-                           "127.0.0.1:0", "--http", "127.0.0.1:0"], stdout=subprocess.PIPE,
-                          stderr=subprocess.DEVNULL, text=True) as node:
-        try:
-            line = node.stdout.readline()
-            ports = dict(re.findall(r"(rpc|http) (?:http://)?127\.0\.0\.1:(\d+)", line))
-            use(rpc.Client(int(ports["rpc"])))
-            with urllib.request.urlopen(f"http://127.0.0.1:{ports['http']}/metrics", timeout=10) as answer:
-                return answer.read()
-        finally:
-            node.terminate()
+    with cluster.Cluster(build, folder, LIMITS, size=1) as region:
+        node = region.start().nodes[0]
+        use(node.client())
+        return scrape.text(node).encode()
 
 
 def main():

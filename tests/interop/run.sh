@@ -27,6 +27,7 @@ trap cleanup EXIT
 trap 'exit 1' HUP INT TERM
 
 # Reads the line that tells the address: it comes when the node listens, or never if the node has ended.
+# It has no TLS or tokens: Neovim, pynvim and the manual's example speak only cleartext, and all run one scenario.
 start_node() {
     mkfifo "$folder/node.out"
     # In the foreground mode timeout passes a signal on once. By default it does so twice, and a node that is told twice

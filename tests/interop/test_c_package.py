@@ -38,7 +38,8 @@ class Package(unittest.TestCase):
         (cls.folder / "first").rename(cls.prefix)
         cls.library = next(cls.prefix.rglob("libheadroom.so"))
         cls.example = next(cls.prefix.rglob("example.c"))
-        region = cls.enterClassContext(cluster.Cluster(BUILD, str(cls.folder), LIMITS, 1))
+        omit = "auth", "tls.rpc"  # the README's program has neither, and the example no TLS
+        region = cls.enterClassContext(cluster.Cluster(BUILD, str(cls.folder), LIMITS, 1, omit=omit))
         region.nodes[0].write(join=[])
         cls.node = region.start().nodes[0]
 
@@ -53,7 +54,7 @@ class Package(unittest.TestCase):
         return self.run_program("pkg-config", "--cflags", "--libs", "headroom").split()
 
     def assert_limits(self, program, key):
-        command = [program, f"{self.node.host}:{self.node.rpc_port}", key]
+        command = [program, self.node.address, key]
         self.assertEqual(self.run_program(*command), "allowed\ndaily: 1 of 2 left\njobs: 0 of 1 left\n")
         self.run_program(*command)  # the slot was released
         self.assertIn("denied, retry after", self.run_program(*command, status=1))
@@ -64,7 +65,7 @@ class Package(unittest.TestCase):
 
     def test_the_readme(self):
         code = re.search(r"```c\n(.*?)```", README.read_text(), re.DOTALL)[1]
-        nodes = f"{self.node.host}:{self.node.rpc_port}"
+        nodes = self.node.address
         (self.folder / "app.c").write_text(re.sub(r"10\.0\.0\.\d:7400", nodes, code))
         self.run_program("cc", *STRICT, "app.c", *self.flags())
         self.assertEqual(self.run_program("./a.out"), "allowed\n")

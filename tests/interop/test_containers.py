@@ -26,8 +26,8 @@ DOCKERFILE = (chart.ROOT / "Dockerfile").read_text(encoding="utf-8")
 IMAGE_USER = [int(number) for number in re.search(r"^USER (\d+):(\d+)$", DOCKERFILE, re.MULTILINE).group(1, 2, 2)]
 IMAGE_COMMAND = json.loads(re.search(r"^CMD (.*)$", DOCKERFILE, re.MULTILINE).group(1))
 USERS = [f"user-{i}" for i in range(200)]
-# Small and patient, for a busy machine.
-QUICK = {"shutdownDelaySeconds": 0, "nodeFile": {"cluster": {"call_deadline": "5s"}, "memory": {"counters": "20k"}}}
+QUICK = {"shutdownDelaySeconds": 0,
+         "nodeFile": {"cluster": {"call_deadline": cluster.COUNTING_DEADLINE}, "memory": {"counters": "20k"}}}
 
 
 def limits(amount, more=""):

@@ -13,8 +13,12 @@ import programs
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "system" / "doors"))
 import door_clients as doors
+import fixtures
 import regions
 from door_clients import TOKENS, case, cluster, rpc
+
+# isort: split
+import credentials
 
 LIMITS = case.limits_file(
     "name: per-user, key: [user], algorithm: sliding_log, rate: 20/day",
@@ -48,17 +52,6 @@ CHANGES = {"lists.add": {"name": "banned", "values": [FLOODER]},
            "reset": {"attributes": ACME, "limits": ["yearly"]}}
 
 
-class World(regions.World):
-    """Two regions whose nodes have tokens and serve the dashboard."""
-
-    def write(self, node, weights=None):
-        doors.write_tokens(node.cluster.folder, TOKENS)
-        node.write(http=True)
-        doors.append(node, SAFE + "regions: {eu: {}, us: {}}\nauth: {tokens_file: tokens}")
-        node.context = None
-        node.client = lambda: doors.Rpc(node, TOKENS["admin"])
-
-
 class EmptyPage(http.server.BaseHTTPRequestHandler):
     def do_GET(self):  # noqa: N802  the base class names it
         self.send_response(200)
@@ -76,9 +69,9 @@ def changes(node):
             if entry["event"] == "change"]
 
 
-def pinned(node):
-    """The flag with which the browser trusts the node's certificate."""
-    key = programs.run(["openssl", "pkey", "-in", f"{node.cluster.folder}/server.key", "-pubout"])
+def pinned(key_file):
+    """The flag with which the browser trusts the certificate of this key."""
+    key = programs.run(["openssl", "pkey", "-in", key_file, "-pubout"])
     pin = base64.b64encode(hashlib.sha256(base64.b64decode("".join(key.splitlines()[1:-1]))).digest()).decode()
     return f"--ignore-certificate-errors-spki-list={pin}"
 
@@ -88,10 +81,17 @@ def peek(node, **attributes):
 
 
 class Case(doors.Case):
-    def open(self, node, *flags):
-        tab = self.closing(browser.Browser(self.folder, *flags))
-        self.url = f"{'https' if node.context else 'http'}://{node.host}:{doors.port(node, 'http')}/"
+    def open(self, node):
+        tab = self.closing(browser.Browser(self.folder, pinned(credentials.identity(node.host)["key"])))
+        self.url = f"{'https' if node.tls_context('http') else 'http'}://{node.host}:{node.http_port}/"
         self.load(tab)
+        return tab
+
+    def sign_in(self, node, role):
+        tab = self.open(node)
+        tab.wait_for("#login", "This node needs a token")
+        tab.submit("#token", TOKENS[role])
+        tab.wait_for("#subtitle", "reporting")
         return tab
 
     def load(self, tab):
@@ -119,10 +119,11 @@ class Case(doors.Case):
 
 class Dashboard(Case):
     def test_a_limit_that_never_applies_is_noted(self):
-        node = self.nodes(size=3, limits=LIMITS.replace("per-user, key: [user]", "per-user, key: [USER]"))[0]
+        node = self.nodes(size=3, limits=LIMITS.replace("per-user, key: [user]", "per-user, key: [USER]"),
+                          deadline=cluster.COUNTING_DEADLINE)[0]
         node.cluster.start()
         self.send([node], 100, user="ann", route="/search")
-        tab = self.open(node)
+        tab = self.sign_in(node, "read")
         text = tab.wait_for("#unused", "per-user has applied to none of 100 requests. Its key is USER.")
         self.assertIn("Its key is user. It has conditions on route.", text)
         self.assertNotIn("trial", text)
@@ -131,13 +132,13 @@ class Dashboard(Case):
         self.assert_well_behaved(tab)
 
     def test_one_node_shows_its_whole_region(self):
-        nodes = self.nodes(size=3, limits=LIMITS, more="safe_attributes: [route]")
+        nodes = self.nodes(size=3, limits=LIMITS, more="safe_attributes: [route]", deadline=cluster.COUNTING_DEADLINE)
         nodes[0].cluster.start()
         self.send(nodes, 10, user=USER, route=MARKUP)
         for i in range(12):
             self.send(nodes[:1], 1, user=f"user-{i}", route="/search")
 
-        tab = self.open(nodes[1])
+        tab = self.sign_in(nodes[1], "read")
         tab.wait_for("#total", "32 admitted 10 denied")
         tab.wait_for("#health", "Healthy")
         tab.wait_for("#subtitle", "3 of 3 nodes reporting, seen from n2")
@@ -177,9 +178,9 @@ class Dashboard(Case):
         self.assert_well_behaved(tab)
 
     def test_it_asks_for_a_token_over_tls_and_hashes_routes(self):
-        node = self.node(has_auth=True, tls="", limits=LIMITS)
+        node = self.node(limits=LIMITS)
         self.send([node], 3, user="ann", route="/private-route")
-        tab = self.open(node, pinned(node))
+        tab = self.open(node)
 
         tab.wait_for("#login", "This node needs a token")
         tab.submit("#token", "wrong")
@@ -199,13 +200,6 @@ class Dashboard(Case):
 
 
 class Support(Case):
-    def sign_in(self, node, role):
-        tab = self.open(node)
-        tab.wait_for("#login", "This node needs a token")
-        tab.submit("#token", TOKENS[role])
-        tab.wait_for("#subtitle", "reporting")
-        return tab
-
     def act(self, tab, place, button, question, outcome, **fields):
         tab.click(f"{place} button", button)
         tab.wait_for("#question", question)
@@ -232,7 +226,11 @@ class Support(Case):
         return [event["statusCode"] for event in tab.reported("Network.responseReceivedExtraInfo")]
 
     def test_an_admin_blocks_an_address_and_raises_a_quota_for_both_regions(self):
-        world = World(case.OPTIONS.build, self.folder, SUPPORT, ("eu", "us"), 2, workers=2, deadline="10s")
+        world = regions.World(case.OPTIONS.build, self.folder, SUPPORT, ("eu", "us"), 2, workers=2,
+                              deadline=cluster.COUNTING_DEADLINE)
+        for region in world.regions.values():
+            for node in region.nodes:
+                world.write(node, more=SAFE)
         self.enterContext(world).start()
         here, there = world.nodes("eu"), world.nodes("us")
         self.send(here, 50, ip=FLOODER)
@@ -311,13 +309,13 @@ class Support(Case):
         cluster.until("all is logged", lambda: len(changes(here[0])) == 6)
         self.assertEqual([(action, token, result.replace("forwarded", "ok"))
                           for action, token, result in changes(here[0])], [
-            ("lists.add", "admin-user", "ok"), ("overrides.set", "admin-user", "INVALID_ARGUMENT"),
-            *((action, "admin-user", "ok")
+            ("lists.add", "operator", "ok"), ("overrides.set", "operator", "INVALID_ARGUMENT"),
+            *((action, "operator", "ok")
               for action in ("overrides.set", "overrides.delete", "reset", "lists.remove"))])
         self.assert_well_behaved(tab)
 
     def test_a_reset_warns_only_of_a_billed_quota(self):
-        node = self.node(has_auth=True, more=SAFE, limits=case.limits_file(
+        node = self.node(more=SAFE, limits=case.limits_file(
             "name: billed, key: [org], quota: 10/month, keep_previous: true",
             "name: free, key: [user], quota: 10/month"))
         self.send([node], 1, org="acme", user="ann")
@@ -334,7 +332,7 @@ class Support(Case):
         self.assert_well_behaved(tab)
 
     def test_markup_networks_penalties_and_hashed_keys(self):
-        node = self.node(has_auth=True, limits=SUPPORT, more=SAFE)
+        node = self.node(limits=SUPPORT, more=SAFE)
         self.send([node], 11, org=MARKUP)
         self.send([node], 31, ip="2001:db8::7")
         self.send([node], 2, api_key="a-credential")
@@ -375,7 +373,7 @@ class Support(Case):
     def test_overrides_are_shown_whether_or_not_their_limit_applies(self):
         limits = case.limits_file("name: routed, key: [org, user], when: {route: a}, quota: 5/year",
                                   "name: priced, key: [user], cost: {from: tokens}, quota: 5/year")
-        node = self.node(has_auth=True, limits=limits + "rules: [{name: banned, when: {user: bob}, action: deny}]\n")
+        node = self.node(limits=limits + "rules: [{name: banned, when: {user: bob}, action: deny}]\n")
         tab = self.sign_in(node, "admin")
         for user in "ann", "bob":
             node.ask("overrides.set", limit="routed", attributes={"org": "acme", "user": user}, amount=50)
@@ -386,7 +384,7 @@ class Support(Case):
             cluster.until("the page has it no more", lambda: "routed" not in tab.text("#overrides"))
 
     def test_an_action_names_the_tenant_that_selects_the_counter(self):
-        node = self.node(has_auth=True, limits=case.limits_file("name: own, key: [user], shard_by: org, quota: 5/year"))
+        node = self.node(limits=case.limits_file("name: own, key: [user], shard_by: org, quota: 5/year"))
         keys = [{"user": "ann", "org": org} for org in ("acme", "other")]
         for key in keys:
             self.send([node], 3, **key)
@@ -396,7 +394,7 @@ class Support(Case):
         self.assertEqual([case.remaining(node, key) for key in keys], [5, 2])
 
     def test_no_page_changes_a_node_without_tokens(self):
-        node = self.node(limits=SUPPORT, more=SAFE)
+        node = self.node(limits=SUPPORT, more=SAFE, omit=cluster.CLIENT_SECURITY)  # as with --dev
         self.send([node], 21, **ACME)
         tab = self.open(node)
         tab.click("#denied button", "org=acme")
@@ -407,7 +405,7 @@ class Support(Case):
 
         self.visit_another_origin(tab, node)
         for method, params in CHANGES.items():
-            for url in f"{self.url}dashboard/{method}", f"http://{node.host}:{doors.port(node, 'api')}/v1/{method}":
+            for url in f"{self.url}dashboard/{method}", f"http://{node.host}:{node.api_port}/v1/{method}":
                 self.post(tab, url, json.dumps(params).encode(), mode="no-cors")
             self.post(tab, f"http://{node.host}:{node.rpc_port}/", rpc.pack([0, 1, method, [params]]), mode="no-cors")
         cluster.until("all were refused", lambda: self.statuses(tab).count(403) == 2 * len(CHANGES))
@@ -416,8 +414,11 @@ class Support(Case):
         self.assertFalse(peek(node, **ACME)["allowed"])
 
     def test_the_problems_of_status_are_shown(self):
-        node = self.node(tls="", limits=SUPPORT)  # its certificate is for two days
-        tab = self.open(node, pinned(node))
+        [node] = self.nodes(limits=SUPPORT)
+        fixtures.certify(self.folder, "brief", days=2)
+        fixtures.edit(node, f"api: {cluster.flow(credentials.identity(node.host))}",
+                      f"api: {{certificate: {self.folder}/brief.pem, key: {self.folder}/brief.key}}")
+        tab = self.sign_in(node.start(), "read")
         text = tab.wait_for("#notices", "expires within 2 days")
         [problem] = node.ask("status")["problems"]
         self.assertIn(f"n1 – {problem['what']} {problem['advice']}", text)

@@ -4,29 +4,29 @@ import json
 import math
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import urllib.error
 import urllib.parse
+import urllib.request
 
 import programs
 import yaml
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests" / "system" / "region"))
-sys.path.insert(0, str(ROOT / "tests" / "system" / "environment"))
 import case  # noqa: E402  its folder is known only now
 import cluster  # noqa: E402
-import fixtures  # noqa: E402
+import credentials  # noqa: E402
 import regions  # noqa: E402
 import scrape  # noqa: E402
 
 MONITORING = ROOT / "deploy" / "monitoring"
 PORT = 9090
-NODE_FILE = """regions: {eu: {weight: 1}, us: {weight: 1}}
-safe_attributes: [route, plan]
+OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+NODE_FILE = """safe_attributes: [route, plan]
 metrics: {labels: [route, plan]}
-tls: {api: {certificate: server.pem, key: server.key}}
 """
 LIMITS = """
 signals:
@@ -89,7 +89,10 @@ class Monitoring(case.Case):
     def start_prometheus(self, nodes):
         """With the shipped files, but faster: the baseline of an hour does not begin ten minutes ago."""
         folder, self.address = pathlib.Path(self.folder), f"{cluster.own_host()}:{PORT}"
-        config = yaml.safe_load((MONITORING / "prometheus.yaml").read_text())
+        shutil.copy(credentials.ca(), folder / "ca.pem")
+        (folder / "token").write_text(credentials.TOKENS["read"])
+        text = re.sub(r"# (?=scheme:|tls_config:|authorization:)", "", (MONITORING / "prometheus.yaml").read_text())
+        config = yaml.safe_load(text.replace("/etc/prometheus/headroom", str(folder)))
         config["global"] = {"scrape_interval": "1s", "evaluation_interval": "1s"}
         config["scrape_configs"][0]["static_configs"] = [  # with a label of each target, as in Kubernetes
             {"targets": [f"{node.host}:{node.http_port}"], "labels": {"pod": node.name}} for node in nodes]
@@ -103,7 +106,7 @@ class Monitoring(case.Case):
         cluster.until("Prometheus is ready", self.is_ready)
 
     def get(self, path):
-        with scrape.OPENER.open(f"http://{self.address}{path}", timeout=cluster.ANSWER_S_MAX) as answer:
+        with OPENER.open(f"http://{self.address}{path}", timeout=cluster.ANSWER_S_MAX) as answer:
             return answer.read()
 
     def is_ready(self):
@@ -129,13 +132,10 @@ class Monitoring(case.Case):
         pool.ask_all([(i % len(pool.clients), "check", {"attributes": one}) for i, one in enumerate(requests)])
 
     def test_every_query_has_data_from_a_real_cluster(self):
-        world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, LIMITS, ("eu", "us"), 2,
-                                                deadline="10s"))
+        world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, LIMITS, ("eu", "us"), 2))
         nodes = [node for region in world.regions.values() for node in region.nodes]
         for node in nodes:
-            scrape.serve_metrics(node, NODE_FILE)
-            fixtures.certify(node.cluster.folder, "server")
-            fixtures.edit(node, "listen: {", f'listen: {{api: "{node.host}:0", ')
+            world.write(node, more=NODE_FILE)
         self.start_prometheus(nodes)
         world.start()
         nodes[0].ask("signals.set", name="cpu", value=85)

@@ -1,8 +1,6 @@
 """schemathesis, with all its checks, against a node and the OpenAPI description that it serves.
 
     python3 test_openapi.py BUILD [OPTION...]    options for `schemathesis run` replace the short, repeatable run"""
-import hashlib
-import secrets
 import subprocess
 import sys
 import tempfile
@@ -20,17 +18,13 @@ limits:
 
 def main(build, *options):
     program = programs.pypi(build, "schemathesis", gateway.HERE / "schemathesis.txt") / "schemathesis"
-    token = secrets.token_hex(16)
-    with (tempfile.TemporaryDirectory() as folder,
-          gateway.Region(build, folder, LIMITS, "auth: {tokens_file: tokens}\n", size=1) as region):
-        node = region.nodes[0]
-        with open(f"{folder}/tokens", "w", encoding="ascii") as file:
-            file.write(f"admin test {hashlib.sha256(token.encode()).hexdigest()}\n")
-        node.start()
-        gateway.cluster.until("the node is ready", lambda: gateway.is_ready(node))
+    with tempfile.TemporaryDirectory() as folder, gateway.Region(build, folder, LIMITS, size=1) as region:
+        node = region.start().nodes[0]
+        token = node.token()
         status = subprocess.run(
             [program, "--no-color", "--config-file", gateway.HERE / "schemathesis.toml", "run",
-             f"http://{node.api}/openapi.json", "--checks", "all", "-H", f"Authorization: Bearer {token}",
+             f"https://{node.api}/openapi.json", "--tls-verify", gateway.credentials.ca(),
+             "--checks", "all", "-H", f"Authorization: Bearer {token}",
              "-H", f"X-Headroom-Token: {token}", *(options or ["--generation-deterministic", "--max-examples", "10"])],
             cwd=folder, check=False,
             env={"HOME": folder, "SCHEMATHESIS_HOOKS": str(gateway.HERE / "schemathesis_hooks.py"),

@@ -325,6 +325,7 @@ class Restart(unittest.TestCase):
         hosts = ",".join(f"{self.net}.{i}:17400" for i in (1, 2, 3))
         subprocess.run(["headroom", "init", "prod", f"eu={hosts}", "--data", "data"], check=True,
                        stdout=subprocess.DEVNULL)
+        # With this deadline each key makes its counter at its owner, so that the pools fill as the test expects.
         small = {"node": {"workers": "1"}, "cluster": {"call_deadline": "1s"}, "memory": {"counters": "1k"}}
         self.nodes = {}
         for name in self.NAMES:

@@ -1,4 +1,4 @@
-"""Unmodified Redis clients, in both protocol versions, against a node that asks for a token."""
+"""Unmodified Redis clients, in both protocol versions, against a node with TLS and tokens."""
 import json
 import os
 import pathlib
@@ -10,8 +10,9 @@ import unittest
 import programs
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "system" / "doors"))
-from redis_node import cluster, open_door  # noqa: E402  its folder is known only now
+sys.path.insert(0, str(HERE.parent / "system" / "region"))
+import cluster  # noqa: E402  its folder is known only now
+import credentials
 
 BUILD = sys.argv.pop(1)
 CLIENTS = HERE / "redis"
@@ -29,17 +30,16 @@ class Clients(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         folder = cls.enterClassContext(tempfile.TemporaryDirectory())
-        cls.token = programs.run([f"{BUILD}/headroom", "token", "new", "check", "app", "--append", f"{folder}/tokens"])
-        cls.node = cls.enterClassContext(cluster.Cluster(BUILD, folder, "limits: []\n", size=1)).nodes[0]
-        cls.node.write(join=[])
-        open_door(cls.node, "auth: {tokens_file: tokens}\n")
-        cls.node.start()
+        region = cluster.Cluster(BUILD, folder, "limits: []\n", size=1, doors=(*cluster.SHIPPED_DOORS, "redis"))
+        cls.node = cls.enterClassContext(region).start().nodes[0]
+        cls.token = cls.node.token("check")
 
     def assert_works(self, *command):
+        trust = dict.fromkeys(["SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS"], credentials.ca())
         for protocol in "2", "3":
             with self.subTest(protocol=protocol):
-                output = programs.run([*command, self.node.host, str(self.node.redis_port), self.token.strip(),
-                                       protocol, self.id()])
+                output = programs.run([*command, self.node.host, str(self.node.redis_port), self.token,
+                                       protocol, self.id()], env=os.environ | trust)
                 self.assertEqual(json.loads(output), [[[0, 2, 1], [0, 2, 0], [1, 2, 0]], 1])
 
     def test_redis_py(self):
@@ -57,12 +57,13 @@ class Clients(unittest.TestCase):
 
     def test_redis_cli(self):
         root = programs.debian(BUILD, "redis-cli", ["redis-tools"])
-        cli = [root / "usr/bin/redis-cli", "-h", self.node.host, "-p", str(self.node.redis_port)]
+        cli = [root / "usr/bin/redis-cli", "-h", self.node.host, "-p", str(self.node.redis_port),
+               "--tls", "--cacert", credentials.ca()]
         for protocol in "-2", "-3":
             throttle = [protocol, "CL.THROTTLE", protocol, "15", "30", "60"]
             self.assertIn("NOAUTH", programs.run([*cli, *throttle], env=programs.environment(root)))
             output = programs.run([*cli, *throttle],
-                                  env={**programs.environment(root), "REDISCLI_AUTH": self.token.strip()})
+                                  env={**programs.environment(root), "REDISCLI_AUTH": self.token})
             self.assertEqual(output.split(), ["0", "16", "15", "-1", "2"])
 
 

@@ -4,10 +4,10 @@ const [library, host, port, password, protocol, key] = process.argv.slice(2);
 async function connect() {
   if (library === "ioredis") {
     const Redis = require("ioredis");
-    const client = new Redis({ host, port: Number(port), password, db: 1, protocol: Number(protocol) });
+    const client = new Redis({ host, port: Number(port), tls: {}, password, db: 1, protocol: Number(protocol) });
     return { client, send: (command) => client.call(...command) };
   }
-  const options = { socket: { host, port: Number(port) }, password, database: 1, RESP: Number(protocol) };
+  const options = { socket: { host, port: Number(port), tls: true }, password, database: 1, RESP: Number(protocol) };
   const client = await require("redis").createClient(options).connect();
   return { client, send: (command) => client.sendCommand(command) };
 }

@@ -5,7 +5,7 @@ import sys
 import redis
 
 host, port, token, protocol, key = sys.argv[1:]
-client = redis.Redis(host, int(port), db=1, password=token, protocol=int(protocol), client_name="test")
+client = redis.Redis(host, int(port), ssl=True, db=1, password=token, protocol=int(protocol), client_name="test")
 pipeline = client.pipeline(transaction=False)
 for _ in range(2):
     pipeline.execute_command("CL.THROTTLE", key, 1, 1, 3600)

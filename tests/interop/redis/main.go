@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"log"
 	"net"
@@ -22,10 +23,11 @@ func must[T any](value T, err error) T {
 func main() {
 	ctx, key := context.Background(), os.Args[5]
 	client := redis.NewClient(&redis.Options{
-		Addr:     net.JoinHostPort(os.Args[1], os.Args[2]),
-		Password: os.Args[3],
-		Protocol: must(strconv.Atoi(os.Args[4])),
-		DB:       1,
+		Addr:      net.JoinHostPort(os.Args[1], os.Args[2]),
+		Password:  os.Args[3],
+		Protocol:  must(strconv.Atoi(os.Args[4])),
+		DB:        1,
+		TLSConfig: &tls.Config{},
 	})
 	var replies [][]int64
 	for i := 0; i < 3; i++ {
