@@ -34,6 +34,7 @@ class Ledger:
         self.spent = collections.Counter()
         self.degraded = collections.Counter()  # such a request may be counted twice, or although it was denied
         self.requests, self.failures = 0, []
+        self.admitted = collections.Counter()  # requests, by kind and region
 
     @staticmethod
     def key(kind, customer, region):
@@ -50,6 +51,7 @@ class Ledger:
         self.requests += 1
         try:
             decision = self.spend(kind, customer, region)
+            self.admitted[kind, region] += decision.allowed
             if not (decision.allowed and decision.limits or kind == "strict" and decision.degraded):
                 self.failures.append(f"{kind} {customer} in {region}: {decision}")
         except headroom.Error as error:
@@ -80,6 +82,9 @@ def main():
         if select.select([sys.stdin], [], [], PAUSE_S)[0]:
             break
 
+    ledger.failures += [f"{kind} in {region} has admitted nothing"
+                        for kind, region in itertools.product(KINDS, ledger.clients)
+                        if not ledger.admitted[kind, region]]
     degraded = sum(ledger.degraded.values())
     end = time.monotonic() + SETTLE_S_MAX
     while ledger.wrong_counts() and time.monotonic() < end:
