@@ -3,15 +3,17 @@ package linearizability
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -20,20 +22,24 @@ import (
 const (
 	nodeCount = 3
 	patience  = time.Minute
+	// Of a node's four. It is below the ephemeral range, so that no connection takes the port of a node that is down.
+	firstPort = 17400
 )
 
 type node struct {
-	name                   string
-	rpc, gossip, http, api string
-	process                *exec.Cmd
+	name      string
+	http, api string
+	process   *exec.Cmd
 }
 
-// cluster is one region of headroomd processes on loopback. Only the test's own goroutine may start or signal them.
+// cluster is one region of headroomd processes on loopback, with the files that `headroom init` writes.
+// Only the test's own goroutine may start or signal them.
 type cluster struct {
 	t      *testing.T
 	folder string
 	nodes  [nodeCount]node
 	client *http.Client
+	token  string
 }
 
 func must(t *testing.T, err error) {
@@ -55,23 +61,25 @@ func await(t *testing.T, try func() error) {
 	}
 }
 
-// findPorts stays below the ephemeral range, so that no connection takes the port of a node that is down.
-func (c *cluster) findPorts() {
-	port := 20000 + os.Getpid()%500*20
+func (c *cluster) read(name string) []byte {
+	data, err := os.ReadFile(filepath.Join(c.folder, name))
+	must(c.t, err)
+	return data
+}
+
+// writeFiles runs the headroom that is beside headroomd.
+func (c *cluster) writeFiles() {
+	network := fmt.Sprintf("127.%d.%d", 1+rand.N(254), rand.N(255))
+	var hosts []string
 	for i := range c.nodes {
-		n := &c.nodes[i]
-		for _, address := range []*string{&n.rpc, &n.gossip, &n.http, &n.api} {
-			await(c.t, func() error {
-				port++
-				*address = fmt.Sprintf("127.0.0.1:%d", port)
-				listener, err := net.Listen("tcp", *address)
-				if err != nil {
-					return err
-				}
-				return listener.Close()
-			})
-		}
+		address := func(offset int) string { return fmt.Sprintf("%s.%d:%d", network, i+1, firstPort+offset) }
+		c.nodes[i] = node{name: fmt.Sprintf("eu-%d", i+1), http: address(2), api: address(3)}
+		hosts = append(hosts, address(0))
 	}
+	command := exec.Command(filepath.Join(filepath.Dir(*headroomd), "headroom"), "init", "prod",
+		"eu="+strings.Join(hosts, ","), "--data", "data")
+	command.Dir, command.Stderr = c.folder, os.Stderr
+	must(c.t, command.Run())
 }
 
 func (c *cluster) write(name, text string) {
@@ -81,22 +89,15 @@ func (c *cluster) write(name, text string) {
 func startCluster(t *testing.T, limits string) *cluster {
 	folder, err := os.MkdirTemp("", "headroom-linearizability-")
 	must(t, err)
-	c := &cluster{t: t, folder: folder, client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients}}}
+	c := &cluster{t: t, folder: folder}
 	t.Cleanup(c.stop)
-	secret := make([]byte, 32)
-	_, err = rand.Read(secret)
-	must(t, err)
-	c.write("secret", fmt.Sprintf("%x\n", secret))
-	c.write("limits.yaml", limits)
-	c.findPorts()
-	for i := range c.nodes {
-		n := &c.nodes[i]
-		n.name = fmt.Sprintf("eu-%d", i+1)
-		c.write(n.name+".yaml", fmt.Sprintf(`node: {name: %s, region: eu, data: %[1]s}
-listen: {rpc: "%s", gossip: "tcp://%s", http: "%s", api: "%s"}
-cluster: {name: test, secret_file: secret, join: ["tcp://%s", "tcp://%s", "tcp://%s"]}
-limits: limits.yaml
-`, n.name, n.rpc, n.gossip, n.http, n.api, c.nodes[0].gossip, c.nodes[1].gossip, c.nodes[2].gossip))
+	c.writeFiles()
+	trust := &tls.Config{RootCAs: x509.NewCertPool()}
+	trust.RootCAs.AppendCertsFromPEM(c.read("prod/clients/eu/admin/ca.pem"))
+	c.client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients, TLSClientConfig: trust}}
+	c.token = strings.TrimSpace(string(c.read("prod/clients/eu/admin/token")))
+	for i, n := range c.nodes {
+		c.write(filepath.Join("prod/nodes", n.name, "limits.yaml"), limits)
 		c.start(i)
 	}
 	c.awaitReady()
@@ -108,7 +109,7 @@ func (c *cluster) start(i int) {
 	log, err := os.OpenFile(filepath.Join(c.folder, n.name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	must(c.t, err)
 	defer log.Close()
-	process := exec.Command(*headroomd, "--config", filepath.Join(c.folder, n.name+".yaml"))
+	process := exec.Command(*headroomd, "--config", filepath.Join(c.folder, "prod/nodes", n.name, "node.yaml"))
 	process.Stdout, process.Stderr = log, log
 	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	must(c.t, process.Start())
@@ -154,10 +155,11 @@ func (c *cluster) awaitReady() {
 func (c *cluster) fetch(method, url string, body []byte, timeout time.Duration) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, "http://"+url, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, method, "https://"+url, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
+	request.Header.Set("Authorization", "Bearer "+c.token)
 	response, err := c.client.Do(request)
 	if err != nil {
 		return nil, err
