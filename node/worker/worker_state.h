@@ -56,20 +56,20 @@ struct hr_worker {
     hr_ns doors_wait_until;
     _Atomic bool must_close_doors, are_doors_closed;
     enum hr_worker_phase phase;
-    bool is_abandoned;    /* it failed to open, and frees itself when its handles are closed */
-    bool is_committing;   /* the store owes a result */
-    bool is_saved;        /* SAVING: nothing is left to be saved */
-    bool has_answered;    /* it has reported HR_WORKER_POOL_ANSWERED */
-    bool is_silent;       /* it has reported HR_WORKER_POOL_SILENT */
-    bool is_stalled;      /* a ring to another worker is too full to send more */
-    bool is_woken;        /* the inbox may have packets */
-    uint64_t bytes_in;    /* total read from all connections before this turn */
-    hr_ns held_since;     /* since when packets to other nodes are held back; 0: they are not */
-    uint64_t ticket;      /* the core's ticket for the batch being committed */
-    uint64_t dropped;     /* packets that could not be passed to another worker */
-    uint64_t waiting;     /* requests that the core will answer later */
-    hr_ns connect_at;     /* with cluster.tls: next check of the connections to the region */
-    hr_ns retry_at;       /* SAVING: earliest retry after a store failure */
+    bool is_abandoned;  /* it failed to open, and frees itself when its handles are closed */
+    bool is_committing; /* the store owes a result */
+    bool is_saved;      /* SAVING: nothing is left to be saved */
+    bool has_answered;  /* it has reported HR_WORKER_POOL_ANSWERED */
+    bool is_silent;     /* it has reported HR_WORKER_POOL_SILENT */
+    bool is_stalled;    /* a ring to another worker is too full to send more */
+    bool is_woken;      /* the inbox may have packets */
+    uint64_t bytes_in;  /* total read from all connections before this turn */
+    hr_ns held_since;   /* since when packets to other nodes are held back; 0: they are not */
+    uint64_t ticket;    /* the core's ticket for the batch being committed */
+    uint64_t dropped;   /* packets that could not be passed to another worker */
+    uint64_t waiting;   /* requests that the core will answer later */
+    hr_ns connect_at;   /* with cluster.tls: next check of the connections to the region */
+    hr_ns retry_at;     /* SAVING: earliest retry after a store failure */
     hr_ns phase_ends_at;
     hr_ns timer_is_for;
     struct hr_mailbox mailbox;
