@@ -106,7 +106,8 @@ class Customers:
         """Requires that every customer has exactly the rest of each quota, less at most `lost` units. This uses the
         strict quotas up, since only spending shows what all regions hold."""
         self.wait_for("regional and loose quotas have what is left", lambda: self.wrong_remainders(lost))
-        self.wait_for("the rest of the strict quotas can be spent", lambda: self.drain_strict(lost))
+        self.wait_for("the rest of the strict quotas can be spent", lambda: self.drain_strict(lost, only_short=True))
+        self.drain_strict(lost)
         time.sleep(1)  # for a loan that would exceed a quota
         self.drain_strict(lost)
         over = {key: units for key, units in self.spent.items() if units > QUOTA}
@@ -129,9 +130,12 @@ class Customers:
                     wrong.append(f"{kind} {customer} in {region} should have {left}: {rows}")
         return wrong
 
-    def drain_strict(self, lost):
+    def drain_strict(self, lost, only_short=False):
+        """A loan between the peek and the charge leaves units for the next call."""
         short = []
         for customer in (customer for kind, customer in self.counters if kind == "strict"):
+            if only_short and self.spent["strict", customer, None] >= QUOTA - lost:
+                continue
             for region in self.regions():
                 rows = self.ask(region, "strict", customer, peek=True)["limits"]
                 self.charge(region, "strict", customer, max(1, rows[0].get("region_remaining", rows[0]["remaining"])))

@@ -46,7 +46,7 @@ class Memory(deployment.Case):
         cluster.until("all keys are served", ask)
 
     def stop_one_of_three(self):
-        where = self.deploy(customers.LIMITS, eu=3, us=1)
+        where = self.deploy(customers.LIMITS, eu=3, us=1, deadline=cluster.COUNTING_DEADLINE)
         for node in where.nodes:
             node.write(memory={"counters": ROOM})
         where.start()
