@@ -1,7 +1,7 @@
 #!/bin/sh
 # build_released.sh FOLDER VERSION: builds the releases of a version from this repository's history. For 0.1.0, 73447fd
 # goes to FOLDER and 71c0c58 to FOLDER/level-two. For 0.2.0, 0a5154af goes to FOLDER/level-three and 9243b2af to
-# FOLDER/level-four. For 0.3.0, 8bbea850 goes to FOLDER/level-five.
+# FOLDER/level-four. For 0.3.0, 8bbea850 goes to FOLDER/level-five. For 0.4.0, 88b2cbce goes to FOLDER/level-six.
 #
 # The programs are kept in ~/.cache/headroom/released, by commit, system, compiler and the text of this script.
 set -eu
@@ -52,8 +52,11 @@ case ${2:-} in
 0.3.0)
     build 8bbea850 "$folder/level-five" headroom
     ;;
+0.4.0)
+    build 88b2cbce "$folder/level-six" headroom
+    ;;
 *)
-    echo "VERSION is 0.1.0, 0.2.0 or 0.3.0" >&2
+    echo "VERSION is 0.1.0, 0.2.0, 0.3.0 or 0.4.0" >&2
     exit 2
     ;;
 esac
