@@ -1,5 +1,6 @@
 """Certificates, node files and environments for the tests of this folder."""
 import os
+import re
 import subprocess
 from pathlib import Path
 from unittest import mock
@@ -17,7 +18,7 @@ def openssl(folder, arguments):
 def certify(folder, name, key=ECDSA, usage=None, ca="ca", days=2):
     """Writes NAME.pem and NAME.key as docs/operate/security.md does, and the CA if it is new."""
     if not Path(folder, f"{ca}.pem").exists():
-        openssl(folder, f"req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN={ca} -keyout {ca}.key -out {ca}.pem")
+        openssl(folder, f"req -x509 -newkey {ECDSA} -nodes -days 2 -subj /CN={ca} -keyout {ca}.key -out {ca}.pem")
     extension = f"-addext extendedKeyUsage={usage}" if usage else ""
     openssl(folder, f"req -newkey {key} -nodes -subj /CN={name} {extension} -keyout {name}.key -out node.csr")
     openssl(folder, f"x509 -req -days {days} -in node.csr -copy_extensions copy -CA {ca}.pem -CAkey {ca}.key "
@@ -31,8 +32,10 @@ def edit(node, old, new):
 
 
 def use_tls(node, **options):
+    """Gives cluster.tls a certificate of its own, in the cluster's folder, where a test may change it."""
     certify(node.cluster.folder, node.name, **options)
-    edit(node, "secret_file:", f"tls: {{ca: ca.pem, certificate: {node.name}.pem, key: {node.name}.key}}, secret_file:")
+    shared = re.search(r"tls: \{ca: .*?\}", Path(node.file).read_text())[0]
+    edit(node, shared, f"tls: {{ca: ca.pem, certificate: {node.name}.pem, key: {node.name}.key}}")
 
 
 def start_with(node, **environment):

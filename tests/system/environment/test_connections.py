@@ -64,8 +64,7 @@ class Connections(case.Case):
         first.start().ask("status")
         before = descriptors(first)
         abort_connections(first)
-        for node in others:
-            node.start()
+        cluster.start_all(others)
         region.settle()
         cluster.until("gossip arrives", lambda: first.ask("status")["cluster"]["gossip_received"] > 0)
         cluster.until("the aborted connections are closed", lambda: descriptors(first) < before + ABORTS // 2)
@@ -73,31 +72,27 @@ class Connections(case.Case):
             node.stop()
 
     def test_over_tcp(self):
-        self.join_after_aborts(self.region(fixtures.QUOTA))
+        self.join_after_aborts(self.region(fixtures.QUOTA, omit=["cluster.tls"]))  # cleartext is the subject
 
     def test_over_tls(self):
         region = self.region(fixtures.QUOTA)
+        fixtures.openssl(region.folder, "req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -keyout ca.key -out ca.pem")
         fixtures.use_tls(region.nodes[0], key="rsa:2048")
         fixtures.use_tls(region.nodes[1])
         fixtures.use_tls(region.nodes[2], usage="serverAuth,clientAuth")
         self.join_after_aborts(region)
 
-    def replace_a_dead_flow(self, has_tls):
+    def replace_a_dead_flow(self, omit=()):
         """The third region answers indirect probes, so nobody is suspected, and `us` is heard all along. It also
         relays the packets meanwhile, so only usage that arrives without it shows that the new flow works."""
         limits = case.limits_file("name: q, key: [user], algorithm: quota, quota: 100/year, scope: global, cap: loose")
-        world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, limits, size=1))
+        world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, limits, size=1, omit=omit))
         ap, eu, us = nodes = [region.nodes[0] for region in world.regions.values()]
         flows = Flows(us)
         self.addCleanup(flows.close)
         address = f"tcp://{us.host}:{flows.port}"
         for node in nodes:
             fixtures.edit(node, f', "{us.gossip}"]', f', "{address}"]')
-            if has_tls:
-                fixtures.certify(self.folder, node.region)
-                files = f"{self.folder}/{node.region}"
-                fixtures.edit(node, "secret_file:", f"tls: {{ca: {self.folder}/ca.pem, certificate: {files}.pem, "
-                                                    f"key: {files}.key}}, secret_file:")
         fixtures.edit(us, "storage:", f'advertise: {{gossip: "{address}"}}\nstorage:')
         world.start()
 
@@ -109,6 +104,7 @@ class Connections(case.Case):
 
         spend_and_await(90)
         before = flows.opened_by(eu)
+        self.assertTrue(before)
         flows.dead = {end for ends in before for end in ends}
         died = time.monotonic()
         spend_and_await(80)
@@ -119,10 +115,10 @@ class Connections(case.Case):
         spend_and_await(70, receivers=[us])
 
     def test_a_flow_that_dies_without_a_reset_is_replaced(self):
-        self.replace_a_dead_flow(has_tls=False)
+        self.replace_a_dead_flow(omit=["cluster.tls"])  # cleartext is the subject
 
     def test_a_tls_flow_that_dies_without_a_reset_is_replaced(self):
-        self.replace_a_dead_flow(has_tls=True)
+        self.replace_a_dead_flow()
 
 
 class Refusals(case.Case):

@@ -9,7 +9,6 @@ import ssl
 import subprocess
 import sys
 import time
-import urllib.request
 
 sys.path[:0] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", name) for name in ("region", "upgrade")]
 import case  # noqa: E402  its folder is known only now
@@ -17,6 +16,7 @@ import cluster  # noqa: E402
 import fixtures  # noqa: E402
 import relay  # noqa: E402
 import releases  # noqa: E402
+import scrape  # noqa: E402
 import wall_clock  # noqa: E402
 
 LIMITS = case.limits_file("name: q, key: [user], quota: 100/lifetime")
@@ -36,11 +36,8 @@ def gossip_connections(node):
 
 
 def expiry_in_days(node):
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with opener.open(f"http://{node.host}:{node.http_port}/metrics") as page:
-        found = re.search(r'\nheadroom_certificate_expiry_timestamp_seconds{listener="cluster"} (\d+)\n',
-                          page.read().decode())
-    return round((int(found[1]) - time.time()) / DAY_S)
+    expiry = scrape.Samples([node]).sum("certificate_expiry_timestamp_seconds", listener="cluster")
+    return round((expiry - time.time()) / DAY_S)
 
 
 class Renewal(case.Case):
@@ -48,14 +45,13 @@ class Renewal(case.Case):
 
     def setUp(self):
         super().setUp()
-        self.cluster = self.region(LIMITS, deadline="5s")
+        self.cluster = self.region(LIMITS, deadline=cluster.COUNTING_DEADLINE)
         self.clock = wall_clock.WallClock(case.OPTIONS.build, self.folder)
         self.etc = pathlib.Path(self.cluster.folder)
         fixtures.openssl(self.etc,
-                         "req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=ca -keyout ca.key -out ca.pem")
+                         f"req -x509 -newkey {fixtures.ECDSA} -nodes -days 365 -subj /CN=ca -keyout ca.key -out ca.pem")
         fixtures.certify(self.etc, "visitor")
         for node in self.cluster.nodes:
-            node.write(http=True)
             node.environment = self.clock.environment
             fixtures.use_tls(node)
         fixtures.edit(self.cluster.nodes[1], "workers: 1", "workers: 2, watch: true")
@@ -110,7 +106,7 @@ class Renewal(case.Case):
 
 class LongNames(case.Case):
     def test_machines_are_told_apart_by_the_ends_of_their_names_also_by_the_last_release(self):
-        region = self.region(LIMITS, size=4, deadline="5s")
+        region = self.region(LIMITS, size=4)
         *new, old = region.nodes
         for node, end in zip(new, "aab"):
             fixtures.edit(node, "workers: 1", f"workers: 1, host: {'machine.' * 31}pool{end}")
@@ -132,7 +128,8 @@ class Direct(case.Case):
     """The nodes advertise gossip at a load balancer's address, which passes nothing on until a test opens it."""
 
     def plan(self, size):
-        region, self.balancer = self.region(LIMITS, size=size, deadline="5s"), cluster.own_host()
+        region = self.region(LIMITS, size=size, deadline=cluster.COUNTING_DEADLINE)
+        self.balancer = cluster.own_host()
         for node in region.nodes:
             node.write(advertise={"gossip": f"tcp://{self.balancer}:{node.gossip_port}"})
         return region
@@ -150,8 +147,6 @@ class Direct(case.Case):
     def test_a_region_forms_and_replaces_a_node_without_its_load_balancers(self):
         region = self.plan(3)
         self.make_direct(region.nodes)
-        for node in region.nodes:
-            fixtures.use_tls(node)
         first, _, last = region.start().nodes
         self.assertTrue(first.ask("check", attributes={"user": "ann"}, cost=60)["allowed"])
         before = gossip_connections(first)

@@ -8,11 +8,12 @@ import socket
 import subprocess
 import tempfile
 import unittest
-import urllib.request
 
 import case
 import cluster
+import credentials
 import fixtures
+import scrape
 
 
 def global_limits(count):
@@ -94,6 +95,8 @@ class Host(case.Case):
         self.folder = self.enterContext(tempfile.TemporaryDirectory(dir="/tmp"))  # which any user may enter
         self.node = self.region(fixtures.QUOTA, size=1).nodes[0]
         fixtures.use_tls(self.node)
+        private = os.path.dirname(credentials.TOKENS_FILE)
+        fixtures.edit(self.node, private, shutil.copytree(private, f"{self.folder}/credentials"))
         self.spend_and_stop()
         subprocess.run(["chown", "-R", "nobody", self.folder], check=True)
         self.assertEqual(run("headroom", "config", "check", self.node.file).returncode, 0)
@@ -113,7 +116,7 @@ class Host(case.Case):
         self.assertEqual(result.returncode, 0)
 
     def test_a_name_for_http_is_refused(self):
-        fixtures.edit(self.node, "listen: {", 'listen: {http: "localhost:7402", ')
+        fixtures.edit(self.node, f"{self.node.host}:{self.node.http_port}", "localhost:7402")
         self.assert_refused("expected a numeric address for http")
 
     def test_any_port_is_refused_in_a_cluster(self):
@@ -149,7 +152,7 @@ class Host(case.Case):
         self.assert_noted("cluster.tls.certificate is not signed by cluster.tls.ca")
 
     def test_too_many_global_limits_are_refused(self):
-        fixtures.edit(self.node, "storage:", "regions: {eu: {}, us: {}}\nstorage:")
+        self.node.write(more="regions: {eu: {}, us: {}}")
         self.node.cluster.set_limits(global_limits(600))
         self.assert_refused("600 strict global limits")
         self.node.cluster.set_limits(global_limits(512))
@@ -160,34 +163,28 @@ class Host(case.Case):
         allowed = os.sched_getaffinity(0)
         self.addCleanup(os.sched_setaffinity, 0, allowed)
         os.sched_setaffinity(0, {min(allowed)})
-        self.node.write(workers="auto")
+        fixtures.edit(self.node, "workers: 1", "workers: auto")
         self.assertEqual(self.node.start().ask("status")["shards"], 1)
 
     def test_the_service_manager_is_told_when_the_node_is_ready(self):
-        self.node.write(http=True)
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         for address in (f"{self.folder}/notify", f"@{self.folder}"):
             with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
                 manager.bind(address.replace("@", "\0"))
                 manager.settimeout(cluster.START_S_MAX)
                 fixtures.start_with(self.node, NOTIFY_SOCKET=address)
                 self.assertEqual(manager.recv(64), b"READY=1")
-            with opener.open(f"http://{self.node.host}:{self.node.http_port}/readyz") as page:
-                self.assertEqual(page.status, 200)
+            self.assertEqual(self.node.fetch("/readyz").status, 200)
             self.node.stop()
 
     def test_a_sync_that_hangs_shows_in_status_log_and_metrics_until_it_ends(self):
         flag = pathlib.Path(self.folder, "hang")
         self.node.cluster.set_limits(fixtures.QUOTA.replace("reserved", "periodic"))
-        self.node.write(http=True)
         preload = os.path.abspath(f"{case.OPTIONS.build}/tests/system/environment/libhang_syncs.so")
         fixtures.start_with(self.node, LD_PRELOAD=preload, HANG_SYNCS=str(flag),
                             ASAN_OPTIONS="verify_asan_link_order=0")
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
         def stall_seconds():
-            with opener.open(f"http://{self.node.host}:{self.node.http_port}/metrics") as page:
-                return float(re.search(r"\nheadroom_store_stall_seconds (\S+)", page.read().decode())[1])
+            return scrape.Samples([self.node]).sum("store_stall_seconds")
 
         self.node.cluster.settle()
         cluster.until("it is healthy", lambda: self.node.ask("status")["problems"] == [])

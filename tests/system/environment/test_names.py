@@ -16,6 +16,7 @@ import fixtures
 
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
+TLS_HANDSHAKE = b"\x16\x03"
 USER = {"user": "ann"}
 
 
@@ -39,7 +40,7 @@ class Names(case.Case):
             Path(self.folder, name).write_text(text)
             subprocess.run(["mount", "-n", "--bind", Path(self.folder, name), f"/etc/{name}"], check=True)
             self.addCleanup(subprocess.run, ["umount", "-n", "-l", f"/etc/{name}"], check=True)
-        self.cluster = self.region(fixtures.QUOTA, deadline="1s")
+        self.cluster = self.region(fixtures.QUOTA, deadline=cluster.COUNTING_DEADLINE)
         self.nodes = self.cluster.nodes
         self.names = [f"tcp://nodes.test:{node.gossip_port}" for node in self.nodes]
 
@@ -88,9 +89,7 @@ class Names(case.Case):
         far.region = "far"
         join = self.names + [f"tcp://nodes.test:{port}" for port in (1, 2, 3)]
         for node, name in zip((first, far), self.names, strict=False):
-            node.write(join=join, advertise={"gossip": name})
-            with open(node.file, "a", encoding="utf-8") as file:
-                file.write(f"regions: {{{first.region}: {{}}, far: {{}}}}\n")
+            node.write(join=join, advertise={"gossip": name}, more=f"regions: {{{first.region}: {{}}, far: {{}}}}")
             node.start()
             cluster.until(f"{node.name} has a region", lambda n=node: "waiting" not in n.ask("status"))
 
@@ -111,7 +110,7 @@ class Names(case.Case):
         with socket.create_server((last.host, last.gossip_port)) as listener:
             listener.settimeout(cluster.SETTLE_S_MAX)
             with listener.accept()[0] as connection:
-                self.assertEqual(connection.recv(3, socket.MSG_WAITALL)[1:], b"SP")
+                self.assertEqual(connection.recv(2, socket.MSG_WAITALL), TLS_HANDSHAKE)
 
 
 if __name__ == "__main__":

@@ -3,12 +3,15 @@ import os
 import shutil
 import signal
 import struct
+import sys
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "upgrade"))
 import case
 import cluster
 import fixtures
 import regions
+import releases
 
 ZONE = "America/Sao_Paulo"
 LIMITS = case.limits_file(f"name: q, key: [user], algorithm: quota, quota: 100/month, time_zone: {ZONE}, "
@@ -46,9 +49,9 @@ def spend(node, user, units):
 
 
 class Zones(case.Case):
-    def start_world(self, editions, build=None):
+    def start_world(self, editions, build=None, **options):
         self.world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, LIMITS, ("eu", "us"), size=1,
-                                                     workers=case.OPTIONS.workers))
+                                                     workers=case.OPTIONS.workers, **options))
         nodes = [region.nodes[0] for region in self.world.regions.values()]
         for node, edition in zip(nodes, editions, strict=True):
             start(node, build, edition)
@@ -78,8 +81,7 @@ class Zones(case.Case):
         self.assert_one_quota(eu, "after")
 
     def test_a_quota_of_the_released_version_survives_upgrades_and_updates(self):
-        released = os.environ.get("HEADROOM_RELEASED_BUILD") or os.path.join(case.OPTIONS.build, "..", "released")
-        eu, us = self.start_world(editions=(1, 1), build=released)
+        eu, us = self.start_world(editions=(1, 1), build=releases.released(), **releases.FIRST_RELEASE_OPTIONS)
         eu.stop()
         start(eu, edition=2)  # the program and tzdata at once
         us.stop()

@@ -4,6 +4,10 @@ HEADROOM_RELEASED_BUILD names their folder; by default it is BUILD/../released, 
 import os
 
 import case
+import cluster
+
+# For a cluster of 73447fd, which has TLS only for gossip, no tokens and no API.
+FIRST_RELEASE_OPTIONS = {"omit": cluster.CLIENT_SECURITY, "doors": ("rpc", "http")}
 
 
 def released(folder=""):

@@ -15,6 +15,7 @@ from unittest import mock
 
 import cluster
 import regions
+import releases
 import state
 
 FIXTURES = pathlib.Path(__file__).resolve().parent / "stores"
@@ -58,7 +59,7 @@ def fixture_of(name, node):
 def make_world(build, shape, limits=LIMITS):
     """Not started. A store opens only under the cluster name and secret that wrote it."""
     with (tempfile.TemporaryDirectory() as folder,
-          regions.World(build, folder, limits, deadline="1s", **shape) as world):
+          regions.World(build, folder, limits, deadline=cluster.COUNTING_DEADLINE, **shape) as world):
         for node in all_nodes(world):
             node.cluster.name = "upgrade"
             pathlib.Path(node.cluster.secret_file).write_text("0123456789abcdef" * 4)
@@ -85,7 +86,7 @@ def unpack(world, name):
 def record(released, build, name):
     began = time.monotonic()
     (FIXTURES / name).mkdir(exist_ok=True)
-    with clock_at(build, EPOCH_S), make_world(released, SHAPES[name]) as world:
+    with clock_at(build, EPOCH_S), make_world(released, SHAPES[name] | releases.FIRST_RELEASE_OPTIONS) as world:
         node = start(world)
         if name == "regions":
             state.create_global(first_nodes(world))

@@ -10,7 +10,8 @@ USERS = [{"user": f"u{i}"} for i in range(30)]
 
 class Layout(case.Case):
     def test_an_old_node_keeps_the_region_spread(self):
-        region = self.region(case.limits_file("name: spend, key: [user], quota: 100/year"), deadline="5s")
+        region = self.region(case.limits_file("name: spend, key: [user], quota: 100/year"),
+                             deadline=cluster.COUNTING_DEADLINE)
         first, second, last = region.nodes
         new, old = region.program, os.path.join(old_build(), "headroomd")
         for node in first, second:

@@ -16,7 +16,7 @@ limits:
 class LevelFive(case.Case):
     def setUp(self):
         super().setUp()
-        self.cluster = self.region(FILE, deadline="5s")
+        self.cluster = self.region(FILE, deadline=cluster.COUNTING_DEADLINE)
         self.old, *self.new = self.cluster.nodes
         install(self.cluster, released("level-five"))
         self.old.start()

@@ -21,7 +21,8 @@ class LevelFour(test_level_three.LevelThree):
 
     def test_a_single_warn_at_works_beside_an_old_node(self):
         region = case.Case.region(self, case.limits_file("name: a, key: [org], quota: 100/year, warn_at: 80%",
-                                                         "name: b, key: [user], quota: 1M/year"), deadline="1s")
+                                                         "name: b, key: [user], quota: 1M/year"),
+                                  deadline=cluster.COUNTING_DEADLINE)
         install(region, self.release())
         region.nodes[0].start()
         install(region)
@@ -41,7 +42,8 @@ class FirstUse(case.Case):
     def test_a_rollback_keeps_the_count_and_then_throttle_is_refused(self):
         limit = "name: a, key: [user], rate: 10 per 366d, algorithm: fixed_window"
         throttle = {"rate": "10/h", "algorithm": "fixed_window", "starts": "first_use"}
-        region = self.region(case.limits_file(limit + ", starts: first_use"), deadline="2s").start()
+        region = self.region(case.limits_file(limit + ", starts: first_use"),
+                             deadline=cluster.COUNTING_DEADLINE).start()
         node = region.nodes[0]
         node.ask("check", attributes={"user": "ann"}, cost=7)
         node.ask("throttle", key="ann", **throttle)

@@ -39,7 +39,7 @@ def spend(node, limits, cost):
 
 
 def run(build, node, *arguments):
-    subprocess.run([os.path.join(build, "headroom"), *arguments, "--node", f"{node.host}:{node.rpc_port}"], check=True,
+    subprocess.run([os.path.join(build, "headroom"), *arguments, *node.options()], check=True,
                    timeout=cluster.SETTLE_S_MAX)
 
 
@@ -51,7 +51,7 @@ class LevelThree(case.Case):
         """The release runs yesterday and today. Besides the state of level_two.py, it gets previous periods, an
         override and dormant counters."""
         self.world = self.enterContext(
-            regions.World(self.release(), self.folder, WITH_DORMANT, deadline="5s", **shape))
+            regions.World(self.release(), self.folder, WITH_DORMANT, deadline=cluster.COUNTING_DEADLINE, **shape))
         with stores.clock_at(case.OPTIONS.build, stores.EPOCH_S - DAY_S):
             spend(stores.start(self.world), [*BILLED, "dormant"], 20)
             self.end_all(cluster.Node.stop)
@@ -131,6 +131,7 @@ class LevelThree(case.Case):
             self.verify()
         for limit, load in loads.items():
             load.end()
+            self.assertGreater(len(load.admitted), load.failed, limit)
             self.assertEqual((load.denied, load.degraded), (0, 0), limit)
             used = usage(first, limit, 0)[0]
             self.assertIn(used - len(load.admitted), range(load.failed + 1), limit)  # a stop ends a connection

@@ -8,7 +8,8 @@ from test_replacement import CREDITS, Lost
 
 class BesideLevelFive(Lost):
     def start_mixed(self):
-        self.cluster = self.region("lists: {banned: []}\n" + case.limits_file(CREDITS), deadline="5s")
+        self.cluster = self.region("lists: {banned: []}\n" + case.limits_file(CREDITS),
+                                   deadline=cluster.COUNTING_DEADLINE)
         install(self.cluster, released("level-five"))
         self.cluster.nodes[0].start()
         install(self.cluster)

@@ -4,6 +4,7 @@ import pathlib
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "operations"))
+import cluster
 import customers
 import deployment
 import runbook
@@ -16,7 +17,7 @@ LIMITS = customers.LIMITS + ZONED
 
 class Rollback(deployment.Case):
     def test_an_upgrade_without_limits_is_rolled_back(self):
-        where = self.deploy(LIMITS, eu=3, us=1)
+        where = self.deploy(LIMITS, eu=3, us=1, deadline=cluster.COUNTING_DEADLINE)
         for node in where.nodes:
             node.program = os.path.join(released("level-three"), "headroomd")
         people = customers.Customers(where.start(), count=10, kinds=customers.KINDS + ("zoned",))

@@ -11,8 +11,13 @@ PLAIN = case.limits_file("name: q, key: [user], algorithm: token_bucket, rate: 5
 
 
 class Start(case.Case):
+    def start_release(self, folder, limits):
+        region = self.region(limits, deadline=cluster.COUNTING_DEADLINE)
+        install(region, released(folder))
+        return region.start()
+
     def test_it_is_refused_until_the_file_suits_every_member(self):
-        region = self.enterContext(cluster.Cluster(released("level-three"), self.folder, PLAIN, deadline="5s")).start()
+        region = self.start_release("level-three", PLAIN)
         node = region.nodes[0]
         node.stop()
         install(region)
@@ -28,7 +33,7 @@ class Start(case.Case):
         region.settle()
 
     def test_each_new_feature_is_refused_by_name_beside_the_last_release(self):
-        region = self.enterContext(cluster.Cluster(released("level-four"), self.folder, PLAIN, deadline="5s")).start()
+        region = self.start_release("level-four", PLAIN)
         node = region.nodes[0]
         node.stop()
         install(region)
@@ -51,7 +56,7 @@ class Start(case.Case):
     def test_a_report_with_the_keys_of_a_refund_strikes_at_an_older_owner(self):
         limits = case.limits_file("name: q, key: [user], rate: 5/h, "
                                   "penalty: {on_status: [401], steps: [{after: 1, do: block, for: 1h}]}")
-        region = self.enterContext(cluster.Cluster(released("level-four"), self.folder, limits, deadline="5s")).start()
+        region = self.start_release("level-four", limits)
         node = region.nodes[0]
         node.stop()
         install(region)

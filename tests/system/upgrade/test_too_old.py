@@ -6,15 +6,16 @@ import cluster
 import regions
 import state
 import stores
-from releases import install, released, upgrade
+from releases import FIRST_RELEASE_OPTIONS, install, released, upgrade
 
 ADVICE = "Upgrade through 0.2.0, or stop the whole region and start it with this release."
 
 
 class TooOld(case.Case):
-    def create(self, release, size):
+    def create(self, release, size, **options):
         self.enterContext(stores.clock_at(case.OPTIONS.build, stores.EPOCH_S))  # no period ends during the test
-        world = regions.World(release, self.folder, stores.LIMITS, ("eu", "us"), size=size, deadline="5s")
+        world = regions.World(release, self.folder, stores.LIMITS, ("eu", "us"), size=size,
+                              deadline=cluster.COUNTING_DEADLINE, **options)
         self.enterContext(world).start()
         state.create_global(stores.first_nodes(world))
         return world, state.create(stores.all_nodes(world))
@@ -54,7 +55,7 @@ class TooOld(case.Case):
         state.verify_global(self, stores.first_nodes(world))
 
     def test_an_upgrade_through_the_next_release_with_a_dead_member(self):
-        world, created = self.create(released(), size=3)
+        world, created = self.create(released(), size=3, **FIRST_RELEASE_OPTIONS)
         first, _, dead = world.regions["eu"].nodes
         others = [node for node in stores.all_nodes(world) if node is not dead]
         for node in others:
