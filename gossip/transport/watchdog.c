@@ -44,6 +44,7 @@ void hr_watchdog_heard(struct hr_watchdog *watchdog, uint64_t now)
 {
     bool never_acknowledges = watchdog->received_bytes == HR_FRAME_HEAD_BYTES;
     watchdog->was_heard = true;
+    watchdog->unheard_since = 0;
     if (never_acknowledges && now - watchdog->opened_at <= HR_WATCHDOG_WAIT_MS_MAX) {
         acknowledge(watchdog, now);
     }
@@ -51,6 +52,11 @@ void hr_watchdog_heard(struct hr_watchdog *watchdog, uint64_t now)
 
 bool hr_watchdog_put(struct hr_watchdog *watchdog, uint64_t now)
 {
+    if (watchdog->unheard_since == 0) {
+        watchdog->unheard_since = now;
+    } else if (now - watchdog->unheard_since > HR_WATCHDOG_WAIT_MS_MAX) {
+        watchdog->was_heard = false;
+    }
     if (waited_ms(watchdog, now) > watchdog->wait_ms) {
         watchdog->wait_ms = hr_min(2 * watchdog->wait_ms, (uint64_t)HR_WATCHDOG_WAIT_MS_MAX);
         return false;

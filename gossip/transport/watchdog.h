@@ -1,8 +1,10 @@
 /* Watchdog: decides when an outbound connection is replaced, which is when its answer is overdue.
  *
  * A packet's answer is an acknowledgement (frame.h). A new connection's answer is the peer's greeting, together with a
- * packet from the member, which shows that the address is the right one. The wait doubles each time that it runs
+ * packet from the member, which suggests that the address is right. The wait doubles each time that it runs
  * out, until an acknowledgement comes promptly. So answers that are late because of handshakes cause fewer and fewer.
+ *
+ * A wrong node acknowledges too, so the member's packet counts only for HR_WATCHDOG_WAIT_MS_MAX of sending.
  *
  * A peer below protocol level 4 acknowledges nothing. Its packets count instead, but they come over another flow, so
  * they count only in a connection's first HR_WATCHDOG_WAIT_MS_MAX.
@@ -23,6 +25,7 @@ struct hr_watchdog {
     uint64_t wait_ms;
     uint64_t opened_at, received_at;
     uint64_t unacknowledged_since; /* 0: no acknowledgement is due */
+    uint64_t unheard_since;        /* the first packet since the member was heard; 0: none */
     uint64_t received_bytes;
     bool was_heard;
 };

@@ -15,7 +15,7 @@
 /* What the peer does, in milliseconds since the connection opened. */
 struct peer {
     uint64_t handshake_ms;
-    uint64_t heard_until;
+    uint64_t heard_until, heard_again_from;
     uint64_t silent_from, silent_until; /* it acknowledges nothing meanwhile */
     uint64_t lag_ms;                    /* added to the time between acknowledgements */
     bool is_old;                        /* it never does */
@@ -40,7 +40,7 @@ static uint64_t lifetime(struct rig *rig, struct peer peer)
         } else if (!is_silent && !peer.is_old && age % (HR_FRAME_ACK_MS + peer.lag_ms) == 0) {
             hr_watchdog_received(&rig->watchdog, HR_FRAME_HEAD_BYTES, rig->now);
         }
-        if (age < peer.heard_until) {
+        if (age < peer.heard_until || (peer.heard_again_from != 0 && age >= peer.heard_again_from)) {
             hr_watchdog_heard(&rig->watchdog, rig->now);
         }
     }
@@ -51,7 +51,8 @@ static void a_pause_or_a_suspicion_replaces_nothing(void **state)
 {
     (void)state;
     struct rig rig = {0};
-    const struct peer late = {.heard_until = 1000, .silent_from = 1000, .silent_until = 5500};
+    const struct peer late = {
+        .heard_until = 1000, .heard_again_from = 30000, .silent_from = 1000, .silent_until = 5500};
     assert_int_equal(lifetime(&rig, late), KEPT);
 }
 
@@ -95,6 +96,14 @@ static void a_connection_to_a_wrong_node_is_replaced_less_and_less_often(void **
     }
 }
 
+static void a_wrong_node_is_left_although_the_member_was_heard_at_first(void **state)
+{
+    (void)state;
+    struct rig rig = {0};
+    assert_int_equal(lifetime(&rig, (struct peer){.heard_until = 1000}), 31000);
+    assert_false(hr_watchdog_is_confirmed(&rig.watchdog)); /* so the next address is tried */
+}
+
 static void an_old_peers_packets_count_for_a_while(void **state)
 {
     (void)state;
@@ -121,6 +130,7 @@ int main(void)
         cmocka_unit_test(a_slow_handshake_gets_more_time_until_one_succeeds),
         cmocka_unit_test(a_peer_that_stays_slow_costs_one_replacement),
         cmocka_unit_test(a_connection_to_a_wrong_node_is_replaced_less_and_less_often),
+        cmocka_unit_test(a_wrong_node_is_left_although_the_member_was_heard_at_first),
         cmocka_unit_test(an_old_peers_packets_count_for_a_while),
         cmocka_unit_test(time_without_packets_does_not_count),
     };
