@@ -121,7 +121,7 @@ class Trial:
 
     def command(self, region, *words):
         node = self.world.nodes(region)[0]
-        return [self.headroom, *map(str, words), "--node", f"{node.host}:{node.rpc_port}", "--timeout", "20s"]
+        return [self.headroom, *map(str, words), *node.options(), "--timeout", "20s"]
 
     def usage(self, region, customers):
         """The rows of `headroom usage`: one for each customer and quota."""

@@ -7,6 +7,7 @@ import socket
 import subprocess
 import termios
 import threading
+from unittest import mock
 
 import cli
 import fake_node
@@ -285,10 +286,10 @@ class Unreachable(Client):
                 self.fails(3, f"the node cannot be reached: Connection refused ({address})",
                            *command, "--node", address)
 
+    @mock.patch.dict("os.environ", RES_OPTIONS="attempts:0")  # no query leaves the machine
     def test_no_such_host(self):
-        label = "x" * 64  # too long for DNS, so no query leaves the machine
-        message = rf"^headroom: the node cannot be reached: .+ \({label}\.invalid:7400\)\n$"
-        result = self.run_headroom("status", "--node", f"{label}.invalid:7400")
+        message = r"^headroom: the node cannot be reached: .+ \(no-such-host\.invalid:7400\)\n$"
+        result = self.run_headroom("status", "--node", "no-such-host.invalid:7400")
         self.assertRegex(result.stderr.decode(), message)
         self.assertEqual(result.returncode, 3)
 
