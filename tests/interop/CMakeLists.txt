@@ -17,14 +17,16 @@ headroom_divide(gateways caddy_case=${caddy} nginx_case=Nginx.test_limit,NginxFl
 headroom_divide(dashboard case=Dashboard.test_one_node_shows_its_whole_region Support)
 headroom_divide(envoy case=Envoy.test_two_regions)
 headroom_divide(ext_authz case=Istio.test_limit,EnvoyGateway.test_limit)
+headroom_divide(python_client Timed)
 headroom_divide(refusals case=Nginx)
 headroom_scripts(interop interop)
 
 # .ci/run has the project's own clients, the demo, the install guide, and the parts named `case`. All others are slow.
 get_directory_property(others TESTS)
-list(FILTER others EXCLUDE REGEX "_case$|/(c_package|(go|java|node|python)_client|java_web|paid_api)$")
+list(FILTER others EXCLUDE REGEX "_case$|/(c_package|(go|java|node|python)_client(_timed)?|java_web|paid_api)$")
 list(FILTER others EXCLUDE REGEX "/(demo|flood_benchmark|install|packaging|playbook_folder|scripts)$")
 headroom_label(slow ${others})
+headroom_label(quiet interop/python_client_timed)
 # Each of these compiles the programs.
 headroom_label(long interop/from_source interop/image interop/old_tools interop/playbook interop/release)
 
