@@ -51,12 +51,14 @@ headroom_tests(unit/bench USES bench_codec)
 
 # These try many schedules.
 set(heavy unit/region/ownership/ownership unit/region/routing/router unit/node/core/caps unit/node/core/cap_customers
-          unit/node/core/cap_reboots unit/node/core/cap_regions unit/node/core/cap_timeline unit/node/core/worker_pool)
+          unit/node/core/cap_reboots unit/node/core/cap_regions unit/node/core/cap_timeline unit/node/core/worker_pool
+          unit/node/core/backup unit/node/core/dead_link unit/node/core/hot_counters unit/node/core/idle
+          unit/node/core/leave_pace unit/node/shard/shard unit/region/transfer/arrivals)
 headroom_label(heavy ${heavy})
 add_custom_target(heavy_units) # the programs of all tests labelled heavy
 add_dependencies(heavy_units unit_chaos unit_node unit_region unit_storage_lmdb_torture_lmdb)
 # The slowest start first, so that a parallel run does not end on one of them.
-set_tests_properties(unit/limiter/persist/save unit/node/shard/shard PROPERTIES COST 100 TIMEOUT 1200)
+set_tests_properties(unit/limiter/persist/save PROPERTIES COST 100 TIMEOUT 1200)
 
 # The golden vectors once more, from an encoder that shares nothing with rpc/.
 headroom_test(golden/rpc golden/rpc/write.py --check)
