@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import os
 import resource
+import socket
 import sys
 import time
 
@@ -100,6 +101,20 @@ class Busy(NodeCase):
             self.assertEqual(failures(), {None})
             client.close()
             self.assertEqual({"Too many open files" in failure for failure in failures()}, {True})
+
+    def test_a_crowd_begins_few_handshakes_with_a_silent_node_and_gives_it_up(self):
+        callers, connections = 200, 0
+        with socket.create_server(("127.0.0.1", 0), backlog=10 * callers) as silent:
+            with (headroom.Client(f"127.0.0.1:{silent.getsockname()[1]}", **ACCESS) as client,
+                  concurrent.futures.ThreadPoolExecutor(callers) as pool):
+                failures = set(pool.map(lambda _: client.check({"k": new_key()}).failure, range(callers)))
+            silent.setblocking(False)
+            with contextlib.suppress(BlockingIOError):
+                while True:
+                    silent.accept()[0].close()
+                    connections += 1
+        self.assertEqual({"in time" in failure for failure in failures}, {True})
+        self.assertIn(connections, range(1, callers))
 
     def test_a_hung_node_is_still_given_up(self):
         self.node.pause()

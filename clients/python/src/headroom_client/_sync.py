@@ -25,7 +25,8 @@ from ._wire import Address, Decoder
 P = ParamSpec("P")
 T = TypeVar("T")
 
-FILE_PAUSE_MIN, FILE_PAUSE_MAX = 0.002, 0.05
+POLL_PAUSE_MIN, POLL_PAUSE_MAX = 0.002, 0.05
+HANDSHAKES_MAX = 4  # At a time with one node.
 
 # Not a threading.local: greenlets share one that was made before gevent has patched the standard library.
 _clock = contextvars.ContextVar[CallClock]("headroom.clock")
@@ -47,6 +48,9 @@ class Client:
         self._core.deadline_clock = lambda: _clock.get()()
         self._idle = {node: deque[_Connection]() for node in self._core.nodes}
         self._active = {node: set[Exchange]() for node in self._core.nodes}  # Those that have a socket.
+        # The process id of each handshake that is under way, since those from before a fork never end.
+        self._handshakes = {node: list[int]() for node in self._core.nodes}
+        self._completed = dict.fromkeys(self._core.nodes, 0)  # Exchanges.
         self._hosts = {node: Host(node.host) for node in self._core.nodes}
 
     check = _blocking(_methods.check)
@@ -159,6 +163,7 @@ class Client:
             connection = self._connection_for(step, time_left)
             connection.carry_out(step, time_left)
             self._idle[step.node].append(connection)
+            self._completed[step.node] += 1
         except OSError as problem:
             step.problem = problem
             if isinstance(problem, TimeoutError):
@@ -169,12 +174,12 @@ class Client:
     def _connection_for(self, exchange: Exchange, time_left: Callable[[], float]) -> "_Connection":
         """A crowd of callers can use up the process's open files. That is no outage, so the call waits for the
         connection of another."""
-        node, pause = exchange.node, FILE_PAUSE_MIN
+        node, pause = exchange.node, POLL_PAUSE_MIN
         while True:
             answers = self._core._answers
             self._active[node].add(exchange)
             try:
-                return self._take_idle(node) or _Connection(self._core, self._hosts[node], exchange, time_left)
+                return self._take_idle(node) or self._open(exchange, time_left)
             except OSError as problem:
                 self._active[node].discard(exchange)
                 if problem.errno not in (errno.EMFILE, errno.ENFILE) or not (self._active[node] or self._idle[node]):
@@ -182,7 +187,36 @@ class Client:
             time.sleep(pause)
             if self._core._answers == answers:
                 _clock.get().has_waited(pause)
-            pause = min(2 * pause, FILE_PAUSE_MAX)
+            pause = min(2 * pause, POLL_PAUSE_MAX)
+
+    def _open(self, exchange: Exchange, time_left: Callable[[], float]) -> "_Connection":
+        """If a crowd of callers made their TLS handshakes at once, all would be late, and fail open."""
+        node, pid = exchange.node, os.getpid()
+        if not self._may_connect(node) and (connection := self._await_turn(node, time_left())):
+            return connection
+        self._handshakes[node].append(pid)
+        try:
+            return _Connection(self._core, self._hosts[node], exchange, time_left)
+        finally:
+            self._handshakes[node].remove(pid)
+
+    def _may_connect(self, node: Address) -> bool:
+        return not self._core.tls or self._handshakes[node].count(os.getpid()) < HANDSHAKES_MAX
+
+    def _await_turn(self, node: Address, silence_max: float) -> "_Connection | None":
+        """Returns the connection of another call, or None when this one may connect. Only the node's silence counts
+        against the deadline."""
+        connection, silence, pause = None, 0.0, POLL_PAUSE_MIN
+        while not connection and not self._may_connect(node):
+            if silence >= silence_max:
+                raise TimeoutError
+            completed = self._completed[node]
+            time.sleep(pause)
+            connection = self._take_idle(node)
+            silence = silence + pause if self._completed[node] == completed else 0.0
+            pause = min(2 * pause, POLL_PAUSE_MAX)
+        _clock.get().has_waited(silence)
+        return connection
 
     def _take_idle(self, node: Address) -> "_Connection | None":
         while True:
