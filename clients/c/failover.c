@@ -132,6 +132,9 @@ static enum outcome attempt_at(struct headroom *client, struct hrc_call *call, c
     enum outcome outcome = attempt(client, call, node, ms_max);
     if (outcome == NOT_SENT || outcome == LOST) {
         hrc_connection_abort(connection_to(client, node));
+        if (client->error.status == HEADROOM_TIMEOUT) { /* a degraded answer must not cause a failover to this node */
+            client->stays_until_ms = hrc_now_ms() + AVOID_MS;
+        }
     }
     return outcome;
 }
