@@ -316,8 +316,13 @@ static enum hr_refusal check_sender(struct hr_envelope *envelope, const struct h
         peer->boot = head->from_boot;
         memset(peer->windows, 0, sizeof(peer->windows));
     }
-    unsigned channel = head->to == 0 ? HR_WINDOW_ANYONE : head->channel;
-    return admit(&peer->windows[channel], head->sequence) ? HR_REFUSED_NOT : HR_REFUSED_REPLAYED;
+    unsigned window = head->channel;
+    if (head->to == 0) {
+        window = HR_WINDOW_ANYONE;
+    } else if (head->kind == HR_PEER_MESSAGE_MARKS && head->channel == HR_CHANNEL_GOSSIP) {
+        window = HR_WINDOW_MARKS;
+    }
+    return admit(&peer->windows[window], head->sequence) ? HR_REFUSED_NOT : HR_REFUSED_REPLAYED;
 }
 
 enum hr_refusal hr_envelope_open(struct hr_envelope *envelope, struct hr_span packet, struct hr_opened *ret_opened)

@@ -80,8 +80,9 @@ enum hr_refusal {
 
 const char *hr_refusal_text(enum hr_refusal refusal);
 
-/* One replay window for each channel, and one for messages to receiver 0. */
-enum { HR_WINDOW_ANYONE = HR_CHANNEL_PEER + 1, HR_WINDOWS };
+/* One replay window for each channel, and one for messages to receiver 0. Marks have their own too: between regions
+ * they take a second connection, so they can overtake the other gossip, or fall behind it, by any number of packets. */
+enum { HR_WINDOW_ANYONE = HR_CHANNEL_PEER + 1, HR_WINDOW_MARKS, HR_WINDOWS };
 
 /* The sequence numbers seen: the newest, and the 63 before it. */
 struct hr_replay_window {
@@ -98,8 +99,8 @@ struct hr_envelope_direction {
 struct hr_envelope_peer {
     uint64_t id; /* 0: the slot is free */
     uint64_t boot;
-    uint32_t member;           /* cached index in the member table */
-    uint64_t sent[HR_WINDOWS]; /* the last sequence number to this peer */
+    uint32_t member;                    /* cached index in the member table */
+    uint64_t sent[HR_CHANNEL_PEER + 1]; /* by channel: the last sequence number to this peer */
     struct hr_replay_window windows[HR_WINDOWS];
     struct hr_envelope_direction to[2], from[2]; /* [1]: for any boot of the receiver */
 };

@@ -297,6 +297,24 @@ static void channels_are_counted_apart(void **state)
     free_pair(&a, &b);
 }
 
+static void marks_and_other_gossip_may_overtake_each_other(void **state)
+{
+    (void)state;
+    static const enum hr_peer_message_kind kinds[] = {HR_PEER_MESSAGE_OVERRIDES, HR_PEER_MESSAGE_MARKS};
+    struct node a, b;
+    init_pair(&a, &b);
+    for (size_t slow = 0; slow < COUNT(kinds); slow++) {
+        const struct sealed late = seal(&a, B, kinds[slow], HR_CHANNEL_GOSSIP, "x");
+        for (unsigned i = 0; i < 100; i++) {
+            const struct sealed sealed = seal(&a, B, kinds[1 - slow], HR_CHANNEL_GOSSIP, "x");
+            assert_int_equal(open_at(&b, &sealed), HR_REFUSED_NOT);
+        }
+        assert_int_equal(open_at(&b, &late), HR_REFUSED_NOT);
+        assert_int_equal(open_at(&b, &late), HR_REFUSED_REPLAYED);
+    }
+    free_pair(&a, &b);
+}
+
 static void boots_bound_what_a_packet_is_good_for(void **state)
 {
     (void)state;
@@ -453,6 +471,7 @@ int main(void)
         cmocka_unit_test(a_packet_opens_once_whatever_the_order),
         cmocka_unit_test(what_is_too_late_for_the_window_is_refused),
         cmocka_unit_test(channels_are_counted_apart),
+        cmocka_unit_test(marks_and_other_gossip_may_overtake_each_other),
         cmocka_unit_test(boots_bound_what_a_packet_is_good_for),
         cmocka_unit_test(the_newest_boot_that_was_heard_is_written_to),
         cmocka_unit_test(a_node_does_not_hear_itself),
