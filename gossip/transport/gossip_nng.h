@@ -72,7 +72,7 @@ bool hr_gossip_send(struct hr_gossip *gossip, struct hr_span address, struct hr_
 bool hr_gossip_send_bulk(struct hr_gossip *gossip, struct hr_span address, struct hr_span packet);
 
 /* Reports a packet from the member with this address. A new connection that gets no such report is replaced,
- * because it may lead to another node. */
+ * because it may have reached another node. */
 void hr_gossip_heard(struct hr_gossip *gossip, struct hr_span address);
 
 /* For a transport with TLS: new connections use *tls (tls_nng.h), and open ones stay. *tls gets the previous

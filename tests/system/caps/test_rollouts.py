@@ -49,7 +49,7 @@ class Regions(case.Case):
     def reload(self, region, limits):
         region.set_limits(limits)
         for node in region.nodes:
-            self.assertEqual(node.ask("reload")["errors"], {"limits": None})
+            self.assertEqual(node.ask("reload")["errors"], {"limits": None, "auth": None, "tls": None})
 
 
 def rates(amount):

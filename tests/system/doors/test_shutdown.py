@@ -75,7 +75,7 @@ class Shutdown(doors.Case):
             node.kill()
 
     def test_a_rolling_restart_gives_no_error(self):
-        nodes, is_done = self.nodes(3), threading.Event()
+        nodes, is_done = self.nodes(3, deadline=cluster.COUNTING_DEADLINE), threading.Event()
         nodes[0].cluster.start()
         with contextlib.ExitStack() as stack:
             gateways = [stack.enter_context(background(gateway, nodes[i:] + nodes[:i], is_done, stop=is_done))

@@ -416,9 +416,12 @@ class Cluster:
     def is_settled(self, nodes):
         try:
             maps = [self.owners(node) for node in nodes]
-            parts = [node.ask("status")["cluster"] for node in nodes]
+            statuses = [node.ask("status") for node in nodes]
         except (OSError, rpc.Refused):
             return False
+        if any(status.get("waiting") == "an owner in its region has not answered yet" for status in statuses):
+            return False
+        parts = [status["cluster"] for status in statuses]
         names = {node.name for node in nodes}
         owners = 1 if parts[0].get("layout") == "single-owner" else len(names)
         return (all(one == maps[0] for one in maps) and set(maps[0]) <= names and len(set(maps[0])) == owners and

@@ -21,8 +21,8 @@ def counters(node):
 
 
 class Layout(case.Case):
-    def start(self, layout, users, size=3, pool="2400"):
-        self.nodes = self.region(FILE, size, deadline=cluster.COUNTING_DEADLINE, counters=pool)
+    def start(self, layout, users, size=3, pool="2400", omit=()):
+        self.nodes = self.region(FILE, size, deadline=cluster.COUNTING_DEADLINE, counters=pool, omit=omit)
         for node in self.nodes.nodes:
             node.write(layout=layout)
         self.nodes.start()
@@ -70,7 +70,8 @@ class Layout(case.Case):
         def accuracy():
             return roles[0].ask("usage", attributes={"user": "u0"})["limits"][0].get("accuracy", "exact")
 
-        region = self.start("single-owner", 1)
+        # Its first packets must wait in the sockets of the paused nodes, which make no handshake.
+        region = self.start("single-owner", 1, omit=["cluster.tls"])
         roles = self.roles()
         [other] = set(region.nodes) - set(roles)
         cluster.until("usage is exact", lambda: accuracy() == "exact")

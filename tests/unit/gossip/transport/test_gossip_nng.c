@@ -1,7 +1,6 @@
 /* Gossip over nng: packets arrive over TCP and TLS, sending never waits, and closing leaves nothing behind. */
 #include <arpa/inet.h>
 #include <dirent.h>
-#include <mbedtls/version.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -24,6 +23,7 @@
 #include "gossip/transport/frame.h"
 #include "gossip/transport/gossip_nng.h"
 #include "gossip/transport/inbound.h"
+#include "gossip/transport/random_mbedtls.h" /* for the version */
 #include "gossip/transport/tls_nng.h"
 #include "tests/lib/temp_dir.h"
 
