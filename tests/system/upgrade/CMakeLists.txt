@@ -19,3 +19,5 @@ list(FILTER level_six INCLUDE REGEX level_six)
 set_property(TEST ${level_six} PROPERTY FIXTURES_REQUIRED released_0.4.0)
 set_tests_properties(upgrade/too_old PROPERTIES FIXTURES_REQUIRED released)
 headroom_label(slow upgrade/build_0.1.0 upgrade/lost_and_lifted upgrade/no_limits upgrade/too_old)
+# Two regions of an earlier release, with TLS, may never settle on busy cores.
+headroom_label(quiet upgrade/level_six upgrade/no_limits upgrade/too_old)

@@ -50,8 +50,10 @@ class LevelThree(case.Case):
     def create(self, **shape):
         """The release runs yesterday and today. Besides the state of level_two.py, it gets previous periods, an
         override and dormant counters."""
-        self.world = self.enterContext(
-            regions.World(self.release(), self.folder, WITH_DORMANT, deadline=cluster.COUNTING_DEADLINE, **shape))
+        # Before 0.5.0, two regions with TLS may never settle on busy cores. test_level_six.py has TLS, on quiet ones.
+        omit = ["cluster.tls"]
+        self.world = self.enterContext(regions.World(self.release(), self.folder, WITH_DORMANT, omit=omit,
+                                                     deadline=cluster.COUNTING_DEADLINE, **shape))
         with stores.clock_at(case.OPTIONS.build, stores.EPOCH_S - DAY_S):
             spend(stores.start(self.world), [*BILLED, "dormant"], 20)
             self.end_all(cluster.Node.stop)
