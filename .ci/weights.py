@@ -9,7 +9,7 @@ import sys
 import typing
 
 TABLE = pathlib.Path(__file__).with_name("weights.tsv")
-SLOTS_OF_A_BUSY_CORE = 5
+SLOTS_OF_A_BUSY_CORE = 6  # one more than a core has, so that nodes seldom wait for one
 
 
 class Times(typing.NamedTuple):
