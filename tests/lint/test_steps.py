@@ -146,7 +146,7 @@ class Steps(Project):
         tests = {test["name"]: {each["name"]: each["value"] for each in test["properties"]}
                  for test in json.loads(self.command("ctest", "--show-only=json-v1").stdout)["tests"]}
         self.assertEqual({name: (test.get("PROCESSORS", 1), test["COST"]) for name, test in tests.items()},
-                         {"first": (1, 200), "second": (8, 10), "unwanted": (3, 60), "fixture": (10, 60),
+                         {"first": (1, 200), "second": (9, 10), "unwanted": (3, 60), "fixture": (10, 60),
                           "unrecorded": (10, 60)})
         self.assertEqual([tests["unrecorded"][key] for key in ("TIMEOUT", "ENVIRONMENT")], [99, ["A=b c", "D=e"]])
 
