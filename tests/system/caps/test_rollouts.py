@@ -28,10 +28,10 @@ def is_linked(node):
 
 
 class Regions(case.Case):
-    def plan(self, files, size=1, workers=1):
+    def plan(self, files, size=1, workers=1, omit=()):
         """A region for each of the limits files, which is its own. No node runs yet."""
         world = self.enterContext(regions.World(case.OPTIONS.build, self.folder, "", tuple(files), size,
-                                                deadline=cluster.COUNTING_DEADLINE, workers=workers))
+                                                deadline=cluster.COUNTING_DEADLINE, workers=workers, omit=omit))
         for name, region in world.regions.items():
             region.limits_file = os.path.join(region.folder, "limits.yaml")
             region.set_limits(files[name])
@@ -132,8 +132,9 @@ class WithoutLimit(Regions):
     OTHER, QUOTA = loose("other", rate="5/s"), loose("paid", quota="100/year")
     CUSTOMERS = [{"paid": f"customer-{i}"} for i in range(2000)]
 
-    def spend(self, in_eu, in_us):
-        self.eu, self.us = self.start(self.plan({"eu": file_of(*in_eu), "us": file_of(*in_us)}, size=2, workers=2))
+    def spend(self, in_eu, in_us, omit=()):
+        files = {"eu": file_of(*in_eu), "us": file_of(*in_us)}
+        self.eu, self.us = self.start(self.plan(files, size=2, workers=2, omit=omit))
         answers = self.pool(self.eu.nodes).ask_all([(0, "check", case.check(one, 60)) for one in self.CUSTOMERS])
         self.assertEqual(case.admitted(answers), len(self.CUSTOMERS))
         cluster.until("us has acknowledged all reports", lambda: sum(
@@ -153,7 +154,7 @@ class WithoutLimit(Regions):
 
 class Missing(WithoutLimit):
     def test_the_link_is_idle_until_a_reload_brings_the_counts(self):
-        self.spend([self.OTHER, self.QUOTA], [self.OTHER])
+        self.spend([self.OTHER, self.QUOTA], [self.OTHER], omit=["cluster.tls"])  # it counts the bytes of packets
         began, before = time.monotonic(), bytes_between(self.eu, self.us)
         time.sleep(5)
         per_second = (bytes_between(self.eu, self.us) - before) / (time.monotonic() - began)

@@ -12,3 +12,5 @@ target_link_libraries(client_example PRIVATE headroom_options libheadroom)
 
 headroom_scripts(client doors)
 headroom_label(region client/cluster client/direct)
+# After a crash, a standby that another test starves is late too, and the check is then denied.
+headroom_label(quiet client/cluster)

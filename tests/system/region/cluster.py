@@ -419,7 +419,7 @@ class Cluster:
             statuses = [node.ask("status") for node in nodes]
         except (OSError, rpc.Refused):
             return False
-        if any(status.get("waiting") == "an owner in its region has not answered yet" for status in statuses):
+        if any("waiting" in status for status in statuses):
             return False
         parts = [status["cluster"] for status in statuses]
         names = {node.name for node in nodes}
