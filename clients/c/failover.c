@@ -132,7 +132,8 @@ static enum outcome attempt_at(struct headroom *client, struct hrc_call *call, c
     enum outcome outcome = attempt(client, call, node, ms_max);
     if (outcome == NOT_SENT || outcome == LOST) {
         hrc_connection_abort(connection_to(client, node));
-        if (client->error.status == HEADROOM_TIMEOUT) { /* a degraded answer must not cause a failover to this node */
+        /* An owner has just fallen silent, so a degraded answer must not cause a failover to it. */
+        if (client->error.status == HEADROOM_TIMEOUT && owner->placement.region != NULL) {
             client->stays_until_ms = hrc_now_ms() + AVOID_MS;
         }
     }

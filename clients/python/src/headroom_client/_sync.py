@@ -50,7 +50,7 @@ class Client:
         self._active = {node: set[Exchange]() for node in self._core.nodes}  # Those that have a socket.
         # The process id of each handshake that is under way, since those from before a fork never end.
         self._handshakes = {node: list[int]() for node in self._core.nodes}
-        self._completed = dict.fromkeys(self._core.nodes, 0)  # Exchanges.
+        self._completed = dict.fromkeys(self._core.nodes, 0)  # Connects and exchanges.
         self._hosts = {node: Host(node.host) for node in self._core.nodes}
 
     check = _blocking(_methods.check)
@@ -191,21 +191,27 @@ class Client:
 
     def _open(self, exchange: Exchange, time_left: Callable[[], float]) -> "_Connection":
         """If a crowd of callers made their TLS handshakes at once, all would be late, and fail open."""
-        node, pid = exchange.node, os.getpid()
-        if not self._may_connect(node) and (connection := self._await_turn(node, time_left())):
-            return connection
+        node, pid, silence = exchange.node, os.getpid(), 0.0
+        if not self._may_connect(node):
+            connection, silence = self._await_turn(node, time_left())
+            if connection:
+                return connection
         self._handshakes[node].append(pid)
+        exchange.patience -= silence
         try:
-            return _Connection(self._core, self._hosts[node], exchange, time_left)
+            connection = _Connection(self._core, self._hosts[node], exchange, time_left)
         finally:
+            exchange.patience += silence
             self._handshakes[node].remove(pid)
+        self._completed[node] += 1
+        return connection
 
     def _may_connect(self, node: Address) -> bool:
         return not self._core.tls or self._handshakes[node].count(os.getpid()) < HANDSHAKES_MAX
 
-    def _await_turn(self, node: Address, silence_max: float) -> "_Connection | None":
-        """Returns the connection of another call, or None when this one may connect. Only the node's silence counts
-        against the deadline."""
+    def _await_turn(self, node: Address, silence_max: float) -> "tuple[_Connection | None, float]":
+        """Returns the connection of another call, or None when this one may connect, and for how long the node has
+        been silent. Only that time counts against the deadline."""
         connection, silence, pause = None, 0.0, POLL_PAUSE_MIN
         while not connection and not self._may_connect(node):
             if silence >= silence_max:
@@ -216,7 +222,7 @@ class Client:
             silence = silence + pause if self._completed[node] == completed else 0.0
             pause = min(2 * pause, POLL_PAUSE_MAX)
         _clock.get().has_waited(silence)
-        return connection
+        return connection, silence
 
     def _take_idle(self, node: Address) -> "_Connection | None":
         while True:
