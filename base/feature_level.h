@@ -46,6 +46,8 @@ enum {
     HR_LEVEL_WRITE_OFF = 6,     /* heartbeats do not say whether copies lag, so a lost node is a loss for its region */
 
     HR_LEVEL_DROPPED_REPORTS = 6, /* the node is not told that a report was dropped, and takes it to be booked */
+
+    HR_LEVEL_CUSTODY = 7, /* the node gives no receipts, and drops what it has handed over without one */
 };
 
 #endif

@@ -56,6 +56,7 @@ static const char *work_of_put(struct hr_idle *idle, const struct hr_batch_op *o
     case HR_RECORD_JOURNAL:
         return work_of_journal_put(idle, op, at);
     case HR_RECORD_OWNERSHIP:
+    case HR_RECORD_CUSTODY:
         return "stores partition maps or votes";
     case HR_RECORD_CAP:
         return "stores strict caps";
