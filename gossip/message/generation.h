@@ -12,6 +12,7 @@
 #ifndef HR_GOSSIP_MESSAGE_GENERATION_H
 #define HR_GOSSIP_MESSAGE_GENERATION_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define HR_REFUTATION_BITS 20
@@ -27,6 +28,12 @@ static inline uint64_t hr_generation_begin(uint64_t boot)
 static inline uint64_t hr_generation_of(uint64_t incarnation)
 {
     return incarnation >> HR_REFUTATION_BITS;
+}
+
+/* True if the refutations of this run are used up: no further suspicion can be refuted. */
+static inline bool hr_incarnation_is_last(uint64_t incarnation)
+{
+    return hr_generation_of(incarnation + 1) != hr_generation_of(incarnation);
 }
 
 #endif

@@ -5,10 +5,26 @@
 uint32_t hr_incarnation_level(uint64_t incarnation)
 {
     uint32_t level = 0;
-    while (level < HR_PROTOCOL_LEVEL && (incarnation >> (HR_REFUTATION_BITS - 1 - level) & 1) != 0) {
+    while (level < HR_INCARNATION_LEVEL_MAX && (incarnation >> (HR_REFUTATION_BITS - 1 - level) & 1) != 0) {
         level++;
     }
     return level;
+}
+
+uint32_t hr_member_level(const struct hr_member *member)
+{
+    const uint32_t level = hr_incarnation_level(member->incarnation), stated = member->level;
+    if (level == HR_INCARNATION_LEVEL_MAX && stated > level) {
+        return hr_min(stated, HR_PROTOCOL_LEVEL);
+    }
+    return level;
+}
+
+/* The digests have not changed since level 6. A level that changes them must be told apart here, because older nodes
+ * take it for their own. */
+bool hr_members_share_digests(const struct hr_member *a, const struct hr_member *b)
+{
+    return hr_incarnation_level(a->incarnation) == hr_incarnation_level(b->incarnation);
 }
 
 /* The member of the lowest level below `level`. region may be NULL: any. */

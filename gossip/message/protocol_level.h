@@ -1,12 +1,14 @@
 /* Protocol level: which messages and records a member understands, so that a cluster can be upgraded node by node.
  *
- * The level is part of the member's incarnation (generation.h): it is the number of leading one bits of the refutation
- * count. Nodes of every level relay it with each rumor, and it changes together with the generation. A level 0 node
- * counts from 0 and would need 2^19 refutations in one run to be misread; a level 1 node has 2^18, and so on.
+ * Up to 6, the level is part of the member's incarnation (generation.h): it is the number of leading one bits of the
+ * refutation count. Nodes of every level relay it with each rumor, and it changes together with the generation. Each
+ * such bit halves the refutations of a run, and level 6 leaves 2^14.
  *
- * A level above this build's reads as this build's. So the newest level has all counts that remain: level 6 has 2^14,
- * as level 5 does. A further level must begin late in that range or travel elsewhere, since a node that has used up its
- * refutations is taken for dead.
+ * So a higher level keeps the incarnation of level 6, and is stated after the rumors (swim_wire.h). Older nodes do not
+ * relay that. Beside them a member can read as level 6 until its own level is heard, but never as higher than it is.
+ * Hence a message must name its own form: the receiver cannot infer it from the sender's level.
+ *
+ * A level above this build's reads as this build's.
  *
  * Pure. */
 #ifndef HR_GOSSIP_MESSAGE_PROTOCOL_LEVEL_H
@@ -14,12 +16,14 @@
 
 #include <stdint.h>
 
+#include "base/minmax.h"
 #include "gossip/message/generation.h"
 #include "gossip/message/kinds.h"
 #include "gossip/swim/member.h"
 
-#define HR_PROTOCOL_LEVEL 6     /* of this build */
-#define HR_PROTOCOL_LEVEL_MIN 3 /* of release 0.2.0 */
+#define HR_PROTOCOL_LEVEL 7        /* of this build */
+#define HR_PROTOCOL_LEVEL_MIN 3    /* of release 0.2.0 */
+#define HR_INCARNATION_LEVEL_MAX 6 /* the highest that an incarnation can express */
 
 #define HR_TOO_OLD_ADVICE "Upgrade through 0.2.0, or stop the whole region and start it with this release."
 
@@ -27,15 +31,15 @@
 static inline uint64_t hr_first_incarnation(uint64_t generation, uint32_t level)
 {
     const uint64_t end = UINT64_C(1) << HR_REFUTATION_BITS;
-    return hr_generation_begin(generation) + end - (end >> level);
+    return hr_generation_begin(generation) + end - (end >> hr_min(level, HR_INCARNATION_LEVEL_MAX));
 }
 
 uint32_t hr_incarnation_level(uint64_t incarnation);
 
-static inline uint32_t hr_member_level(const struct hr_member *member)
-{
-    return hr_incarnation_level(member->incarnation);
-}
+uint32_t hr_member_level(const struct hr_member *member);
+
+/* True if equal settings and limits give both members equal digests of drift and placement. */
+bool hr_members_share_digests(const struct hr_member *a, const struct hr_member *b);
 
 /* Such a member is refused: it is sent only SWIM's messages, and no others are taken from it. SWIM still follows it,
  * so that it can be named, and is never reported dead while it runs. */

@@ -38,13 +38,14 @@ struct hr_member {
     char host[HR_MEMBER_HOST_BYTES_MAX + 1];
     char rpc[HR_MEMBER_ADDRESS_BYTES_MAX + 1];
     char gossip[HR_MEMBER_ADDRESS_BYTES_MAX + 1];
+    uint8_t level; /* as stated for this generation, or 0; read it with hr_member_level (protocol_level.h) */
 };
 
 struct hr_members {
     struct hr_member *all;
     uint32_t count, count_max;
     uint32_t self; /* the index of this node */
-    uint64_t view; /* rises with each change of a state, a weight, an address or the count */
+    uint64_t view; /* rises with each change of a state, a weight, an address, a level or the count */
 };
 
 uint64_t hr_member_id(struct hr_span region, struct hr_span name);

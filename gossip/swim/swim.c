@@ -20,7 +20,8 @@ static const struct hr_swim_timings defaults = {
 };
 
 /* A rumor must fit into a probe, and a part of the table into a message. */
-static_assert(HR_SWIM_PROBE_BYTES_MAX > 32 + 3 * HR_MEMBER_NAME_BYTES_MAX + 2 * HR_MEMBER_ADDRESS_BYTES_MAX,
+static_assert(HR_SWIM_PROBE_BYTES_MAX >
+                  64 + 2 * HR_STATED_LEVEL_BYTES + 3 * HR_MEMBER_NAME_BYTES_MAX + 2 * HR_MEMBER_ADDRESS_BYTES_MAX,
               "one fits");
 static_assert(HR_SWIM_TABLE_BYTES_MAX <= HR_PEER_MESSAGE_BYTES_MAX, "a part of a table fits a message");
 
@@ -111,6 +112,9 @@ static bool config_is_valid(const struct hr_swim_config *config)
             return false;
         }
     }
+    if (self->level != 0 && (self->level < HR_INCARNATION_LEVEL_MAX || self->level > HR_PROTOCOL_LEVEL)) {
+        return false;
+    }
     return self->incarnation >= 1 && self->incarnation <= HR_GENERATION_MAX && self->weight >= 1 &&
            self->weight <= HR_MEMBER_WEIGHT_MAX && self->last_worker < HR_WORKERS_MAX &&
            text_is_valid(self->name, 1, HR_MEMBER_NAME_BYTES_MAX) &&
@@ -124,9 +128,11 @@ static bool config_is_valid(const struct hr_swim_config *config)
 
 static void add_self(struct hr_swim *swim, const struct hr_member *self)
 {
+    const uint8_t level = self->level == 0 ? HR_PROTOCOL_LEVEL : self->level;
     struct hr_member named = *self;
     named.id = hr_member_id(hr_span_of(self->region), hr_span_of(self->name));
-    named.incarnation = hr_first_incarnation(self->incarnation, HR_PROTOCOL_LEVEL);
+    named.incarnation = hr_first_incarnation(self->incarnation, level);
+    named.level = level > HR_INCARNATION_LEVEL_MAX ? level : 0;
     named.state = HR_MEMBER_ALIVE;
     struct hr_rumor rumor = hr_rumor_of(&named, 0, true);
     swim->members.self = hr_swim_add(swim, &rumor);
@@ -245,9 +251,21 @@ hr_ns hr_swim_deadline(const struct hr_swim *swim)
 
 /* --- messages --- */
 
+static struct hr_le_reader find_levels(struct hr_swim *swim, struct hr_le_reader rumors, uint16_t count)
+{
+    struct hr_span levels = {"", 0};
+    if (hr_swim_states_levels(swim) && !hr_swim_find_levels(rumors, count, &levels)) {
+        swim->counts.malformed++;
+    }
+    return hr_le_reader_of(levels);
+}
+
 /* Merges a message's rumors. False if the sender describes itself with an outdated boot generation, because it is a
- * namesake or lost its generation. It is then notified, and its message is ignored. */
-static bool merge_all(struct hr_swim *swim, uint64_t from, struct hr_le_reader *reader, uint16_t count, hr_ns now)
+ * namesake or lost its generation. It is then notified, and its message is ignored.
+ *
+ * A rumor is merged together with its level, because merging may pass it on at once. */
+static bool merge_all(struct hr_swim *swim, uint64_t from, struct hr_le_reader *reader, struct hr_le_reader *levels,
+                      uint16_t count, hr_ns now)
 {
     struct hr_rumor rumor;
     for (uint16_t i = 0; i < count; i++) {
@@ -257,6 +275,10 @@ static bool merge_all(struct hr_swim *swim, uint64_t from, struct hr_le_reader *
         }
         if (rumor.id == from && hr_swim_notify_outlived(swim, &rumor)) {
             return false;
+        }
+        const struct hr_stated_level stated = hr_stated_level_read(levels);
+        if (stated.id == rumor.id && stated.generation == hr_generation_of(rumor.incarnation)) {
+            rumor.level = stated.level;
         }
         hr_swim_merge(swim, &rumor, now);
     }
@@ -308,9 +330,14 @@ void hr_swim_receive(struct hr_swim *swim, uint64_t from, struct hr_span body, h
         swim->counts.malformed++;
         return;
     }
-    bool counts = merge_all(swim, from, &reader, count, now);
+    struct hr_le_reader levels = find_levels(swim, reader, count);
+    const struct hr_stated_level sender = hr_stated_level_read(&levels);
+    bool counts = merge_all(swim, from, &reader, &levels, count, now);
     uint32_t index = hr_members_find(&swim->members, from); /* a sender still unknown cannot be answered */
     if (counts && index != HR_MEMBER_NONE && index != swim->members.self && !swim->is_usurped) {
+        if (sender.id == from) {
+            hr_swim_merge_level(swim, index, sender.generation, sender.level);
+        }
         dispatch(swim, index, &head, now);
     }
     swim->deadline = next_deadline(swim);

@@ -49,6 +49,7 @@ struct hr_swim_timings {
     hr_ns exchange_interval_ns; /* between table comparisons with a random member: 30 s */
 };
 
+/* self.level is 0 for this build's protocol level. With 6 the node neither states nor reads levels, like 0.4.0. */
 struct hr_swim_config {
     struct hr_member self;       /* incarnation holds the boot generation; init sets id and state */
     uint32_t members_max;        /* including this node; 0: HR_MEMBERS_MAX */
@@ -95,7 +96,8 @@ size_t hr_swim_bytes(const struct hr_swim_config *config);
 
 /* NULL if memory is too small or not 8-byte aligned, or the config is invalid: a generation of 0 or above
  * HR_GENERATION_MAX; a name, region or gossip address that is empty or not printable ASCII; a weight of 0; too many
- * seeds or members; a period above HR_SWIM_PERIOD_NS_MAX or not above its timeout. The outbox is borrowed. */
+ * seeds or members; a period above HR_SWIM_PERIOD_NS_MAX or not above its timeout; a level below 6 or above this
+ * build's. The outbox is borrowed. */
 HR_MUST struct hr_swim *hr_swim_init(const struct hr_swim_config *config, struct hr_outbox *outbox, void *memory,
                                      size_t memory_bytes);
 

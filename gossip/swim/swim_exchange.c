@@ -7,7 +7,8 @@
 #define EXCHANGE_FIRST_NS HR_NS_PER_S         /* after a new member; then it doubles */
 #define DEAD_TRIED_MAX 4                      /* dead members tried in one round */
 
-/* Independent of the table's order. Suspicion is transient, so it is left out. */
+/* Independent of the table's order. Suspicion is transient, so it is left out. So are stated levels, which older
+ * nodes do not know. */
 static uint64_t digest_of(const struct hr_swim *swim)
 {
     uint64_t digest = 0;
@@ -25,19 +26,20 @@ static size_t write_part(struct hr_swim *swim, uint32_t *next, bool asks)
 {
     struct hr_swim_head head = {.type = HR_SWIM_TABLE, .digest = digest_of(swim)};
     struct hr_le_writer writer = hr_le_writer_of(swim->message, HR_SWIM_TABLE_BYTES_MAX);
+    uint32_t written[HR_MEMBERS_MAX];
     uint16_t count = 0;
     hr_swim_write_head(&writer, &head);
-    size_t count_at = writer.used, used = count_at + 2;
     hr_le_write_u16(&writer, 0);
     for (; *next < swim->members.count; (*next)++, count++) {
         const struct hr_swim_peer *peer = &swim->peers[*next];
         struct hr_rumor rumor = hr_rumor_of(&swim->members.all[*next], peer->accusers[0], true);
-        hr_rumor_write(&writer, &rumor);
-        if (writer.failed) {
+        if (!hr_swim_append_rumor(&writer, &rumor, count)) {
             break;
         }
-        used = writer.used;
+        written[count] = *next;
     }
+    hr_swim_append_levels(swim, &writer, written, count);
+    const size_t used = writer.used;
     bool is_last = *next == swim->members.count;
     head.flags = (uint8_t)((is_last ? HR_SWIM_TABLE_LAST : 0) | (is_last && asks ? HR_SWIM_TABLE_ASKS : 0));
     writer = hr_le_writer_of(swim->message, used);

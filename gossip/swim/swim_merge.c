@@ -5,7 +5,6 @@
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "gossip/message/generation.h"
-#include "gossip/message/protocol_level.h"
 #include "gossip/swim/swim_state.h"
 
 /* log(1 + confirmations) / log(1 + confirmations wanted), in thousandths: how far the suspicion timeout has shrunk
@@ -52,6 +51,7 @@ static void copy_text(char *to, struct hr_span from)
 
 static void copy_meta(struct hr_member *member, const struct hr_rumor *rumor)
 {
+    member->level = rumor->level; /* also if it is 0: a new boot may run an older release */
     member->weight = rumor->weight;
     member->last_worker = rumor->last_worker;
     copy_text(member->name, rumor->name);
@@ -365,6 +365,16 @@ bool hr_swim_notify_outlived(struct hr_swim *swim, const struct hr_rumor *rumor)
     return true;
 }
 
+void hr_swim_merge_level(struct hr_swim *swim, uint32_t index, uint64_t generation, uint8_t level)
+{
+    struct hr_member *member = &swim->members.all[index];
+    if (generation == hr_generation_of(member->incarnation) && level > member->level) {
+        member->level = level;
+        swim->members.view++;
+        hr_swim_spread(swim, index);
+    }
+}
+
 static void merge_other(struct hr_swim *swim, uint32_t index, const struct hr_rumor *rumor, hr_ns now)
 {
     const struct hr_member *member = &swim->members.all[index];
@@ -379,6 +389,7 @@ static void merge_other(struct hr_swim *swim, uint32_t index, const struct hr_ru
             return;
         }
     }
+    hr_swim_merge_level(swim, index, boot, rumor->level);
     int order = compare(rumor, member);
     if (order > 0 || is_later_boot(rumor, member)) {
         apply(swim, index, rumor, now);
@@ -394,9 +405,8 @@ static void refute(struct hr_swim *swim, const struct hr_rumor *rumor)
 {
     struct hr_member *self = hr_swim_self(swim);
     uint64_t incarnation = rumor->incarnation + 1;
-    if (hr_defect(NEVER_REFUTES) || hr_generation_of(incarnation) != hr_generation_of(self->incarnation) ||
-        hr_incarnation_level(incarnation) != HR_PROTOCOL_LEVEL) {
-        return; /* the refutation count of this run is used up */
+    if (hr_defect(NEVER_REFUTES) || hr_incarnation_is_last(rumor->incarnation)) {
+        return;
     }
     hr_assert(incarnation > self->incarnation);
     self->incarnation = incarnation;

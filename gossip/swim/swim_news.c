@@ -78,21 +78,38 @@ static uint32_t choose(const struct hr_swim *swim, unsigned near, uint32_t but, 
     return count;
 }
 
-/* False if it does not fit; the writer is then unchanged. */
-static bool write_rumor(struct hr_swim *swim, struct hr_le_writer *writer, uint32_t index, bool with_meta)
+bool hr_swim_append_rumor(struct hr_le_writer *writer, const struct hr_rumor *rumor, uint16_t count)
+{
+    struct hr_le_writer after = *writer;
+    hr_rumor_write(&after, rumor);
+    if (after.failed || after.bytes_max - after.used < hr_swim_levels_bytes((size_t)count + 1)) {
+        return false;
+    }
+    *writer = after;
+    return true;
+}
+
+void hr_swim_append_levels(struct hr_swim *swim, struct hr_le_writer *writer, const uint32_t *members, uint16_t count)
+{
+    if (!hr_swim_states_levels(swim)) {
+        return;
+    }
+    hr_le_write_u16(writer, (uint16_t)(count + 1));
+    hr_stated_level_write(writer, hr_swim_self(swim));
+    for (uint16_t i = 0; i < count; i++) {
+        hr_stated_level_write(writer, &swim->members.all[members[i]]);
+    }
+    hr_assert(!writer->failed);
+}
+
+static bool write_rumor(struct hr_swim *swim, struct hr_le_writer *writer, uint32_t index, bool with_meta,
+                        uint16_t count)
 {
     const struct hr_member *member = &swim->members.all[index];
     const struct hr_swim_peer *peer = &swim->peers[index];
     uint64_t accuser = peer->accuser_count > 0 ? peer->accusers[peer->accuser_count - 1] : 0;
     struct hr_rumor rumor = hr_rumor_of(member, accuser, with_meta || member->state == HR_MEMBER_ALIVE);
-    size_t before = writer->used;
-    hr_rumor_write(writer, &rumor);
-    if (writer->failed) {
-        writer->failed = false;
-        writer->used = before;
-        return false;
-    }
-    return true;
+    return hr_swim_append_rumor(writer, &rumor, count);
 }
 
 static void note_sent(struct hr_swim *swim, unsigned near, uint32_t index)
@@ -107,23 +124,25 @@ static void note_sent(struct hr_swim *swim, unsigned near, uint32_t index)
 
 static void write_news(struct hr_swim *swim, struct hr_le_writer *writer, unsigned near, uint32_t about)
 {
-    uint32_t chosen[RUMORS_MAX];
+    uint32_t chosen[RUMORS_MAX], written[2 + RUMORS_MAX];
     uint32_t chosen_count = choose(swim, near, about, chosen);
     struct hr_le_writer count_writer = {writer->at, writer->used + 2, writer->used, false};
     uint16_t count = 0;
     hr_le_write_u16(writer, 0);
-    if (about != HR_MEMBER_NONE && write_rumor(swim, writer, about, true)) {
+    if (about != HR_MEMBER_NONE && write_rumor(swim, writer, about, true, count)) {
         note_sent(swim, near, about);
-        count++;
+        written[count++] = about;
     }
-    if (about != HR_MEMBER_NONE && about != swim->members.self && write_rumor(swim, writer, swim->members.self, true)) {
-        count++; /* the receiver may have restarted, and not know this node */
+    if (about != HR_MEMBER_NONE && about != swim->members.self &&
+        write_rumor(swim, writer, swim->members.self, true, count)) {
+        written[count++] = swim->members.self; /* the receiver may have restarted, and not know this node */
     }
-    for (uint32_t i = 0; i < chosen_count && write_rumor(swim, writer, chosen[i], false); i++) {
+    for (uint32_t i = 0; i < chosen_count && write_rumor(swim, writer, chosen[i], false, count); i++) {
         note_sent(swim, near, chosen[i]);
-        count++;
+        written[count++] = chosen[i];
     }
     hr_le_write_u16(&count_writer, count);
+    hr_swim_append_levels(swim, writer, written, count);
 }
 
 static void put(struct hr_swim *swim, uint64_t to, struct hr_span address, enum hr_peer_channel channel, size_t bytes)

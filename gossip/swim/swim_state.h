@@ -89,12 +89,22 @@ static inline struct hr_member *hr_swim_self(struct hr_swim *swim)
     return &swim->members.all[swim->members.self];
 }
 
+/* False if this node runs as level 6. */
+static inline bool hr_swim_states_levels(const struct hr_swim *swim)
+{
+    return swim->members.all[swim->members.self].level != 0;
+}
+
 /* swim_news.c: sends messages, with piggybacked news. */
 void hr_swim_spread(struct hr_swim *swim, uint32_t index);
 /* Includes this node. */
 uint32_t hr_swim_live_count(const struct hr_swim *swim, bool near_only);
 /* A uniformly random live member other than this node and `but`. HR_MEMBER_NONE: there is none. */
 uint32_t hr_swim_pick_live(struct hr_swim *swim, bool near_only, uint32_t but);
+/* Appends a rumor to `count` others. False if it does not fit with their levels; the writer is then unchanged. */
+bool hr_swim_append_rumor(struct hr_le_writer *writer, const struct hr_rumor *rumor, uint16_t count);
+/* Ends a message whose rumors are about these members. */
+void hr_swim_append_levels(struct hr_swim *swim, struct hr_le_writer *writer, const uint32_t *members, uint16_t count);
 /* Sends a message with as much news as fits. If `about` is not HR_MEMBER_NONE, that member and this node come first,
  * with their metadata. */
 void hr_swim_send(struct hr_swim *swim, uint32_t to, const struct hr_swim_head *head, uint32_t about);
@@ -115,6 +125,7 @@ void hr_swim_take_table(struct hr_swim *swim, uint32_t from, const struct hr_swi
 void hr_swim_merge(struct hr_swim *swim, const struct hr_rumor *rumor, hr_ns now);
 bool hr_swim_notify_outlived(struct hr_swim *swim, const struct hr_rumor *rumor); /* False: its boot is not outdated */
 uint32_t hr_swim_add(struct hr_swim *swim, const struct hr_rumor *rumor);         /* HR_MEMBER_NONE: no room */
+void hr_swim_merge_level(struct hr_swim *swim, uint32_t index, uint64_t generation, uint8_t level);
 hr_ns hr_swim_suspicion_end(const struct hr_swim *swim, uint32_t index);
 void hr_swim_expire_suspicions(struct hr_swim *swim, hr_ns now);
 void hr_swim_question_again(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns now);

@@ -159,6 +159,43 @@ bool hr_rumor_read(struct hr_le_reader *reader, struct hr_rumor *ret_rumor)
     return true;
 }
 
+void hr_stated_level_write(struct hr_le_writer *writer, const struct hr_member *member)
+{
+    hr_le_write_u64(writer, member->id);
+    hr_le_write_u32(writer, (uint32_t)hr_generation_of(member->incarnation));
+    hr_le_write_u8(writer, member->level);
+}
+
+bool hr_swim_find_levels(struct hr_le_reader rumors, uint16_t count, struct hr_span *ret_levels)
+{
+    struct hr_rumor rumor;
+    *ret_levels = (struct hr_span){"", 0};
+    for (uint16_t i = 0; i < count; i++) {
+        if (!hr_rumor_read(&rumors, &rumor)) {
+            return true;
+        }
+    }
+    if (rumors.used == rumors.bytes) {
+        return true;
+    }
+    const size_t level_count = hr_le_read_u16(&rumors);
+    const struct hr_span levels = hr_le_read_bytes(&rumors, level_count * HR_STATED_LEVEL_BYTES);
+    if (rumors.failed || level_count != (size_t)count + 1) {
+        return false;
+    }
+    *ret_levels = levels;
+    return true;
+}
+
+struct hr_stated_level hr_stated_level_read(struct hr_le_reader *reader)
+{
+    struct hr_stated_level stated;
+    stated.id = hr_le_read_u64(reader);
+    stated.generation = hr_le_read_u32(reader);
+    stated.level = hr_le_read_u8(reader);
+    return stated;
+}
+
 struct hr_rumor hr_rumor_of(const struct hr_member *member, uint64_t accuser, bool has_meta)
 {
     struct hr_rumor rumor = {
@@ -166,6 +203,7 @@ struct hr_rumor hr_rumor_of(const struct hr_member *member, uint64_t accuser, bo
         .incarnation = member->incarnation,
         .state = member->state,
         .accuser = member->state == HR_MEMBER_SUSPECT ? accuser : 0,
+        .level = member->level,
         .has_meta = has_meta,
     };
     if (has_meta) {

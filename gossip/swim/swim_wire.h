@@ -12,6 +12,10 @@
  *     rumors   id u64, incarnation u64, state u8 (bit 7: meta follows), accuser u64 if the state is suspect, meta:
  *              weight u24, number of the last worker u8, then name, region, host, rpc and gossip address, each a length
  *              u8 and its bytes
+ *     count    u16                                  from level 7 on; older nodes stop reading before it
+ *     levels   id u64, generation u32, level u8     of the sender, then of each rumor's member; level 0: not heard
+ *
+ * Later bytes are ignored.
  *
  * The decoder enforces the bounds of member.h. Thread: any. Pure. */
 #ifndef HR_GOSSIP_SWIM_SWIM_WIRE_H
@@ -50,11 +54,27 @@ struct hr_rumor {
     uint64_t id, incarnation;
     enum hr_member_state state;
     uint64_t accuser; /* who suspects it, if the state is suspect; else 0 */
+    uint8_t level;    /* as in hr_member; it travels among the levels */
     bool has_meta;    /* the following fields are set */
     uint32_t weight;
     uint8_t last_worker;
     struct hr_span name, region, host, rpc, gossip;
 };
+
+/* The protocol level of one run of a member. */
+struct hr_stated_level {
+    uint64_t id;
+    uint32_t generation;
+    uint8_t level;
+};
+
+#define HR_STATED_LEVEL_BYTES 13
+
+/* The size of the levels that follow this many rumors, with their count. */
+static inline size_t hr_swim_levels_bytes(size_t rumor_count)
+{
+    return 2 + (1 + rumor_count) * HR_STATED_LEVEL_BYTES;
+}
 
 /* The caller appends the count and the rumors. */
 void hr_swim_write_head(struct hr_le_writer *writer, const struct hr_swim_head *head);
@@ -66,6 +86,15 @@ void hr_rumor_write(struct hr_le_writer *writer, const struct hr_rumor *rumor);
 
 /* False: truncated or malformed, and the rest is unreadable. The spans point into the message. */
 bool hr_rumor_read(struct hr_le_reader *reader, struct hr_rumor *ret_rumor);
+
+void hr_stated_level_write(struct hr_le_writer *writer, const struct hr_member *member);
+
+/* Finds the levels that follow `count` rumors. The span is empty if the message has none, or if a rumor is malformed.
+ * False: the levels are malformed, and the span is empty. */
+bool hr_swim_find_levels(struct hr_le_reader rumors, uint16_t count, struct hr_span *ret_levels);
+
+/* The level is 0 past the end. */
+struct hr_stated_level hr_stated_level_read(struct hr_le_reader *reader);
 
 /* The rumor's spans point into the member. */
 struct hr_rumor hr_rumor_of(const struct hr_member *member, uint64_t accuser, bool has_meta);

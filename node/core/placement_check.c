@@ -161,7 +161,7 @@ void hr_placement_check_announce(struct hr_core *first, uint64_t digest)
         const uint32_t i = (last + step) % members->count;
         const struct hr_member *to = &members->all[i];
         if (to == self || !hr_member_is_live(to) || strcmp(to->region, self->region) != 0 ||
-            hr_member_level(to) != hr_member_level(self)) {
+            !hr_members_share_digests(to, self)) {
             continue;
         }
         if (is_turn || digest != check->digest || digest != check->digests[i].digest) {

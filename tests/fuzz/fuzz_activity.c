@@ -34,7 +34,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     static struct hr_activity_history history;
     static struct hr_exchange exchange;
-    struct hr_member all[] = {{.id = 1}, {.id = 2, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL)}};
+    struct hr_member all[] = {
+        {.id = 1}, {.id = 2, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL), .level = HR_PROTOCOL_LEVEL}};
     const struct hr_members members = {.all = all, .count = 2};
     const struct hr_activity_sample *sample;
     uint64_t cursor = 0;

@@ -22,10 +22,11 @@ static void require(bool holds)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     const uint64_t incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL);
-    struct hr_member all[MEMBERS] = {[SELF] = {.id = 1, .incarnation = incarnation, .region = "ap"},
-                                     [SENDER] = {.id = 2, .incarnation = incarnation, .region = "eu"},
-                                     [THIRD] = {.id = 3, .incarnation = incarnation, .region = "us"},
-                                     [NEIGHBOUR] = {.id = 4, .incarnation = incarnation, .region = "ap"}};
+    struct hr_member all[MEMBERS] = {
+        [SELF] = {.id = 1, .incarnation = incarnation, .level = HR_PROTOCOL_LEVEL, .region = "ap"},
+        [SENDER] = {.id = 2, .incarnation = incarnation, .level = HR_PROTOCOL_LEVEL, .region = "eu"},
+        [THIRD] = {.id = 3, .incarnation = incarnation, .level = HR_PROTOCOL_LEVEL, .region = "us"},
+        [NEIGHBOUR] = {.id = 4, .incarnation = incarnation, .level = HR_PROTOCOL_LEVEL, .region = "ap"}};
     const struct hr_members members = {.all = all, .count = MEMBERS, .self = SELF};
     void *memory = calloc(1, MEMORY_BYTES);
     require(memory != NULL);

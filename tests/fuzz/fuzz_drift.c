@@ -30,8 +30,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     static struct hr_drift_outliers outliers;
     static const char digests[1 + 8 * HR_DRIFT_TOPICS] = {HR_DRIFT_DIGESTS, [1 + 8 * HR_DRIFT_GLOBAL_LIMITS] = 2};
     const uint64_t incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL);
-    struct hr_member all[] = {{.id = 1, .incarnation = incarnation, .region = "eu"},
-                              {.id = 2, .incarnation = incarnation, .region = "us"}};
+    struct hr_member all[] = {{.id = 1, .incarnation = incarnation, .level = HR_PROTOCOL_LEVEL, .region = "eu"},
+                              {.id = 2, .incarnation = incarnation, .level = HR_PROTOCOL_LEVEL, .region = "us"}};
     const struct hr_members members = {.all = all, .count = 2};
     struct hr_drift_limit *limits = calloc(LIMIT_COUNT, sizeof(*limits));
     require(limits != NULL);

@@ -43,7 +43,8 @@ static void start(void)
     const struct hr_signal_exchange_config config = {&signals, &outbox, &members, 100, 0, 2};
     struct hr_bump bump = {.at = memory};
     for (uint64_t i = 0; i < 2; i++) {
-        all[i] = (struct hr_member){.id = 100 * (i + 1), .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL)};
+        all[i] = (struct hr_member){
+            .id = 100 * (i + 1), .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL), .level = HR_PROTOCOL_LEVEL};
     }
     signals.count = 0;
     hr_signals_load(&signals, &policy);

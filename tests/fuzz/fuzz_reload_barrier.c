@@ -84,7 +84,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                           .outbox = {.ring = world.ring, .bytes_max = sizeof(world.ring)}};
     struct hr_le_reader in = hr_le_reader_of((struct hr_span){(const char *)data, size});
     for (uint32_t i = 0; i < MEMBERS; i++) {
-        world.all[i] = (struct hr_member){.id = i + 1, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL)};
+        world.all[i] = (struct hr_member){
+            .id = i + 1, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL), .level = HR_PROTOCOL_LEVEL};
     }
     for (hr_ns now = HR_NS_PER_S; in.used < in.bytes && !in.failed;) {
         uint8_t selector = hr_le_read_u8(&in);

@@ -26,7 +26,8 @@ static void send_message(void *user, uint64_t to, struct hr_span message)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     static struct hr_unused unused;
-    struct hr_member all[] = {{.id = 1}, {.id = 2, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL)}};
+    struct hr_member all[] = {
+        {.id = 1}, {.id = 2, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL), .level = HR_PROTOCOL_LEVEL}};
     const struct hr_members members = {.all = all, .count = 2};
     struct hr_watched_limit *limits = calloc(LIMIT_COUNT, sizeof(*limits));
     uint64_t requests = 0;

@@ -81,6 +81,7 @@ static struct hr_member member_of(uint32_t i, uint32_t hosts)
 {
     struct hr_member member = {.id = UINT64_C(0x9e3779b97f4a7c15) * (i + 1),
                                .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL),
+                               .level = HR_PROTOCOL_LEVEL,
                                .weight = 1};
     snprintf(member.name, sizeof(member.name), "n%u", i);
     snprintf(member.region, sizeof(member.region), "eu");

@@ -278,6 +278,7 @@ void sim_set_level(struct sim *sim, uint32_t level)
     for (uint32_t i = 0; i < sim->node_count; i++) {
         for (uint32_t j = 0; j < sim->node_count; j++) {
             sim->nodes[i].members[j].incarnation = hr_first_incarnation(1, level);
+            sim->nodes[i].members[j].level = (uint8_t)level;
         }
         sim->nodes[i].table.view++;
     }

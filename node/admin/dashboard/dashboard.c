@@ -66,6 +66,7 @@ static const struct hr_members *find_members(struct hr_dashboard *dashboard)
     (void)snprintf(self->name, sizeof(self->name), "%s", config->name);
     (void)snprintf(self->region, sizeof(self->region), "%s", config->region);
     self->incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL);
+    self->level = HR_PROTOCOL_LEVEL;
     dashboard->lone_members = (struct hr_members){.all = self, .count = 1};
     return &dashboard->lone_members;
 }

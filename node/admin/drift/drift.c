@@ -19,7 +19,7 @@ static bool is_peer(const struct hr_members *members, uint32_t index)
 {
     const struct hr_member *member = &members->all[index];
     return index != members->self && hr_member_is_live(member) &&
-           hr_member_level(member) == hr_member_level(&members->all[members->self]) &&
+           hr_members_share_digests(member, &members->all[members->self]) &&
            hr_member_understands(member, HR_PEER_MESSAGE_DRIFT);
 }
 

@@ -39,7 +39,8 @@ static void start(uint32_t regions)
     memset(is_cut, 0, sizeof(is_cut));
     memset(copies, 0, sizeof(copies));
     for (uint32_t i = 0; i < count; i++) {
-        all[i] = (struct hr_member){.id = i + 1, .incarnation = hr_first_incarnation(2, HR_PROTOCOL_LEVEL)};
+        all[i] = (struct hr_member){
+            .id = i + 1, .incarnation = hr_first_incarnation(2, HR_PROTOCOL_LEVEL), .level = HR_PROTOCOL_LEVEL};
         (void)snprintf(all[i].region, sizeof(all[i].region), "r%u", i);
         memset(&nodes[i], 0, sizeof(nodes[i]));
         struct hr_bump bump = {.at = nodes[i].memory};
@@ -210,7 +211,7 @@ static void nothing_is_sent_without_three_regions_that_can_read_it(void **state)
     (void)state;
     for (uint32_t old = A; old <= C; old++) {
         start(3);
-        all[old].incarnation = hr_first_incarnation(2, HR_PROTOCOL_LEVEL - 1);
+        all[old].incarnation = hr_first_incarnation(2, 5);
         is_cut[A][B] = is_cut[B][A] = true;
         run_ms(STEP_MS, true);
         for (uint32_t i = 0; i < count; i++) {

@@ -12,7 +12,7 @@ static void refutations_keep_level_and_generation(void **state)
 {
     (void)state;
     assert_int_equal(hr_first_incarnation(7, 0), hr_generation_begin(7));
-    for (uint32_t level = 0; level <= HR_PROTOCOL_LEVEL; level++) {
+    for (uint32_t level = 0; level <= HR_INCARNATION_LEVEL_MAX; level++) {
         uint64_t first = hr_first_incarnation(7, level);
         assert_int_equal(hr_incarnation_level(first), level);
         assert_int_equal(hr_incarnation_level(first + 10000), level);
@@ -25,7 +25,7 @@ static void dead_members_count_and_departed_or_refused_ones_do_not(void **state)
 {
     (void)state;
     struct hr_member all[] = {
-        {.incarnation = hr_first_incarnation(3, HR_PROTOCOL_LEVEL), .region = "eu"},
+        {.incarnation = hr_first_incarnation(3, HR_PROTOCOL_LEVEL), .level = HR_PROTOCOL_LEVEL, .region = "eu"},
         {.incarnation = hr_first_incarnation(9, 3), .region = "us", .state = HR_MEMBER_DEAD},
     };
     const struct hr_members members = {.all = all, .count = 2};
@@ -86,7 +86,7 @@ static void released_kinds_keep_number_level_and_channel(void **state)
         assert_int_equal(released[i].kind, released[i].number);
         assert_int_equal(hr_peer_message_info(released[i].kind)->channel, released[i].channel);
         for (uint32_t level = 0; level <= HR_PROTOCOL_LEVEL; level++) {
-            const struct hr_member member = {.incarnation = hr_first_incarnation(1, level)};
+            const struct hr_member member = {.incarnation = hr_first_incarnation(1, level), .level = (uint8_t)level};
             assert_int_equal(hr_member_understands(&member, released[i].kind), level >= released[i].level);
         }
     }

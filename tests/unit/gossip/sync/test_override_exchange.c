@@ -64,7 +64,8 @@ static int set_up(void **state)
     now = 50 * YEAR;
     loss_percent = largest_turn_bytes = 0;
     for (uint32_t i = 0; i < NODES; i++) {
-        all[i] = (struct hr_member){.id = i + 1, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL)};
+        all[i] = (struct hr_member){
+            .id = i + 1, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL), .level = HR_PROTOCOL_LEVEL};
         wipe(&nodes[i]);
     }
     return 0;

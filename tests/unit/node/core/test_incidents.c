@@ -376,6 +376,7 @@ static void open_region(uint32_t count, uint32_t last_level)
     open_nodes(count, 3600);
     const struct hr_members *members = hr_core_members(cluster.cores[count - 1]);
     members->all[members->self].incarnation = hr_first_incarnation(1, last_level);
+    members->all[members->self].level = (uint8_t)last_level;
     run(SECONDS(12));
     assert_int_equal(read_at(await_owner())->accuracy.used, HR_ACCURACY_EXACT);
 }

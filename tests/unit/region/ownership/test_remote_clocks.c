@@ -23,7 +23,8 @@ static int set_up(void **state)
 {
     (void)state;
     for (uint32_t i = 0; i < MEMBERS; i++) {
-        all[i] = (struct hr_member){.id = i + 1, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL)};
+        all[i] = (struct hr_member){
+            .id = i + 1, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL), .level = HR_PROTOCOL_LEVEL};
         (void)snprintf(all[i].region, sizeof(all[i].region), "r%u", i);
     }
     clocks = (struct hr_remote_clocks){.members = &members};

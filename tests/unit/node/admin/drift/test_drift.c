@@ -52,7 +52,8 @@ static int set_up(void **state)
     rng = (struct hr_rng){1};
     memset(nodes, 0, sizeof(nodes));
     for (uint32_t i = 0; i < NODES; i++) {
-        all[i] = (struct hr_member){.id = i + 1, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL)};
+        all[i] = (struct hr_member){
+            .id = i + 1, .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL), .level = HR_PROTOCOL_LEVEL};
         memcpy(all[i].region, i == US ? "us" : "eu", sizeof("eu"));
         members[i] = (struct hr_members){.all = all, .count = NODES, .self = i};
         nodes[i].config = (struct hr_drift_config){&members[i], deliver, &members[i]};
@@ -116,6 +117,7 @@ static void a_restarted_node_is_not_judged_by_its_last_run(void **state)
     run(140);
     assert_int_equal(named_by(0), 2);
     all[1].incarnation = hr_first_incarnation(2, HR_PROTOCOL_LEVEL);
+    all[1].level = HR_PROTOCOL_LEVEL;
     assert_int_equal(named_by(0), 0);
 }
 

@@ -26,7 +26,9 @@ static bool is_allowed(const char *text, uint32_t level)
     }
     const struct hr_limit_set set = {.limits = file->limits, .limit_count = file->limit_count, .policy = file->policy};
     all[0].incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL);
+    all[0].level = HR_PROTOCOL_LEVEL;
     all[1].incarnation = hr_first_incarnation(1, level);
+    all[1].level = (uint8_t)level;
     bool is = hr_upgrade_allows_set(&members, &set, &problem);
     hr_limits_file_free(file);
     return is;
