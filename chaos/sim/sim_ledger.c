@@ -307,27 +307,6 @@ static bool causes_loss(enum hr_sim_fault_kind strike)
     return strike == HR_STRIKE_SHORT_MEMORY || strike == HR_STRIKE_RETIRE || strike == HR_STRIKE_LOSE_REGION;
 }
 
-static bool may_stall_merges(enum hr_sim_fault_kind strike)
-{
-    return hr_sim_trouble_of(strike) == HR_LEDGER_DELAYS || strike == HR_STRIKE_DISK_SLOW ||
-           strike == HR_STRIKE_DISK_FAIL || strike == HR_STRIKE_DISK_FULL || strike == HR_STRIKE_DISK_HANG;
-}
-
-/* True if a returning owner of the region gives up waiting for its merge before the next look. */
-static bool has_stalled_merge(const struct hr_sim *sim, uint32_t region)
-{
-    const uint32_t nodes = sim->options->shape.nodes;
-    bool has = false;
-    for (uint32_t i = region * nodes; i < (region + 1) * nodes && sim->bounds != NULL; i++) {
-        const struct hr_sim_member *member = &sim->members[i];
-        if (hr_sim_node_is_up(&member->node)) {
-            const hr_ns next_look = hr_sim_now(sim, member).steady + WATCHED_AGAIN_NS;
-            has |= hr_ownership_counts(hr_core_ownership(member->node.core), next_look).is_merge_stalled;
-        }
-    }
-    return has;
-}
-
 /* True if this node may give up an absent one before the next look. */
 static bool has_overdue_absence(const struct hr_sim *sim, const struct hr_sim_member *member)
 {
@@ -392,7 +371,6 @@ static void watch_region(struct hr_sim *sim, uint32_t region)
             worsen(own, hr_sim_trouble_of(fault->strike));
             is_struck |= hr_sim_trouble_of(fault->strike) != HR_LEDGER_CALM;
             own->holds_messages |= holds_messages(fault->strike);
-            own->has_loss_cause |= may_stall_merges(fault->strike) && has_stalled_merge(sim, region);
         }
         worsen(all, hr_sim_trouble_of(fault->strike));
         own->has_loss_cause |= causes_loss(fault->strike);
