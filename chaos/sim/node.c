@@ -245,9 +245,10 @@ static enum hr_err restore(struct hr_sim_node *node, const struct hr_sim_disk *d
         enum hr_record_kind kind;
         hr_store_visit *visit;
     } kinds[] = {
-        {HR_RECORD_MARK, visit_marks},  {HR_RECORD_JOURNAL, visit_journal}, {HR_RECORD_COUNTER, visit_counters},
-        {HR_RECORD_LEASE, visit_lease}, {HR_RECORD_REPLY, visit_replies},   {HR_RECORD_OWNERSHIP, visit_ownership},
-        {HR_RECORD_CAP, visit_cap},
+        {HR_RECORD_MARK, visit_marks},        {HR_RECORD_JOURNAL, visit_journal},
+        {HR_RECORD_COUNTER, visit_counters},  {HR_RECORD_LEASE, visit_lease},
+        {HR_RECORD_REPLY, visit_replies},     {HR_RECORD_OWNERSHIP, visit_ownership},
+        {HR_RECORD_CUSTODY, visit_ownership}, {HR_RECORD_CAP, visit_cap},
     };
     struct restoring restoring = {node, now};
     struct hr_store_loaded loaded;

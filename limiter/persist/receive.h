@@ -36,6 +36,7 @@ struct hr_arrival {
     const struct hr_counter_snapshot *counter; /* exactly one of these two */
     const struct hr_lease_snapshot *lease;
     enum hr_proof proof; /* of a returning owner */
+    bool is_retained;    /* if it finds no room, its sender keeps it and offers it again */
 };
 
 /* An error leaves the counter's spending unchanged.

@@ -202,7 +202,7 @@ bool hr_core_would_hide_crash(const struct hr_core *first);
 /* True once other nodes have told of a run of this node that its store has missed. Its region's usage is marked. */
 bool hr_core_has_outdated_store(const struct hr_core *first);
 
-/* Call at start, before the first tick, for each HR_RECORD_OWNERSHIP record. HR_E_CORRUPT: the record is malformed. */
+/* Call before the first tick for each HR_RECORD_OWNERSHIP, then for HR_RECORD_CUSTODY. HR_E_CORRUPT: malformed. */
 HR_MUST enum hr_err hr_core_restore_ownership(struct hr_core *core, const struct hr_record *record, struct hr_now now);
 
 /* Likewise for each HR_RECORD_CAP record, in key order. */

@@ -107,14 +107,18 @@ static void adopt_parts(struct hr_ownership *ownership, const struct hr_partitio
         uint8_t part = hr_holdings_part_under(&ownership->holdings, map, self, p);
         part &= ownership->view.has_lost_store ? HR_PART_DROPPED : UINT8_MAX;
         struct hr_succession_change change = {.will_hold = (part & HR_PART_HOLDS) != 0,
-                                              .was_merging = hr_recovery_keeps(recovery, p),
+                                              .was_merging = hr_ownership_is_merging(ownership, p),
                                               .pins = ownership->has_shares && ownership->changes.has_store};
+        const bool was_offered = hr_custody_is_offered(&recovery->partitions[p]);
         hr_recovery_review(recovery, map, p, change.will_hold);
-        change.will_merge = hr_recovery_keeps(recovery, p);
+        change.will_merge = hr_ownership_is_merging(ownership, p);
         hr_succession_adopt(&ownership->successions[p], &ownership->holdings, map, p, change);
         const bool is_copied =
             change.will_hold && !hr_holdings_has(&ownership->holdings, p) && has_complete_copy(ownership, map, p);
         hr_holdings_adopt(&ownership->holdings, map, p, part, now);
+        if (was_offered && change.will_hold) { /* the failed owner's count may lack what this node has kept */
+            hr_estimates_mix_failover(hr_recovery_estimates(recovery, p), p);
+        }
         if (is_copied) {
             hr_estimates_note_copy(hr_limiter_estimates(ownership->holdings.limiters[0]), p);
         }

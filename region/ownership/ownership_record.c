@@ -5,6 +5,9 @@
  * counters overwrite the copies, so the record never makes this node the holder of counters that the store does not
  * have yet.
  *
+ * Custody: version 1, cluster id 8, version 8 of the map, and what recovery_record.c writes. It has a kind of its own,
+ * which earlier releases ignore.
+ *
  * Succession, for each half of the partitions, and only with shared strict caps: version 1, cluster id 8, version 8 of
  * the map, then for each partition its predecessors 4 and 4, own_since 4, own_name 4 and is_pinned 1.
  *
@@ -19,9 +22,12 @@
 
 #define RECORD_VERSION 1
 #define HALF (HR_PARTITIONS / 2)
-#define SUCCESSION_BYTES (17 + 17 * HALF)
+#define HEAD_BYTES 17
+#define SUCCESSION_BYTES (HEAD_BYTES + 17 * HALF)
+#define CUSTODY_BYTES (HEAD_BYTES + HR_RECOVERY_RECORD_BYTES)
 
 static_assert(SUCCESSION_BYTES <= HR_OWNERSHIP_RECORD_BYTES_MAX, "a half fits into a record");
+static_assert(CUSTODY_BYTES <= HR_OWNERSHIP_RECORD_BYTES_MAX, "custody fits into a record");
 
 /* The pause after a failed write. The cause, such as a full disk, may last long. */
 #define WRITE_AGAIN_NS (100 * HR_NS_PER_MS)
@@ -30,6 +36,7 @@ static const struct hr_store_key map_key = {.bytes = 8, .at = {HR_RECORD_OWNERSH
 static const struct hr_store_key succession_keys[2] = {{.bytes = 3, .at = {HR_RECORD_OWNERSHIP, 's', '0'}},
                                                        {.bytes = 3, .at = {HR_RECORD_OWNERSHIP, 's', '1'}}};
 static const struct hr_store_key vote_key = {.bytes = 5, .at = {HR_RECORD_OWNERSHIP, 'v', 'o', 't', 'e'}};
+static const struct hr_store_key custody_key = {.bytes = 2, .at = {HR_RECORD_CUSTODY, 'c'}};
 
 static void put(struct hr_store_batch *batch, const struct hr_store_key *key, const uint8_t *payload, size_t bytes)
 {
@@ -73,7 +80,8 @@ static void put_map(struct hr_ownership *ownership, struct hr_store_batch *batch
         bool is_owner = ownership->view.map.assignments[p].owner == ownership->view.self;
         hr_partition_set_add(kept, p,
                              is_owner ? hr_holdings_has(&ownership->holdings, p) && has_stored_counters(ownership, p)
-                                      : hr_recovery_keeps(recovery, p) || hr_recovery_is_ahead(recovery, p));
+                                      : hr_custody_is_unmerged(&recovery->partitions[p]) ||
+                                            hr_recovery_is_ahead(recovery, p));
     }
     hr_le_write_u8(&writer, RECORD_VERSION);
     hr_le_write_bytes(&writer, kept, sizeof(kept));
@@ -81,12 +89,26 @@ static void put_map(struct hr_ownership *ownership, struct hr_store_batch *batch
     put(batch, &map_key, ownership->record, bytes);
 }
 
-static void put_successions(struct hr_ownership *ownership, uint32_t half, struct hr_store_batch *batch)
+/* Starts a record that is valid only together with the current map. */
+static struct hr_le_writer begin_record(struct hr_ownership *ownership)
 {
     struct hr_le_writer writer = hr_le_writer_of(ownership->record, sizeof(ownership->record));
     hr_le_write_u8(&writer, RECORD_VERSION);
     hr_le_write_u64(&writer, ownership->view.map.cluster_id);
     hr_le_write_u64(&writer, ownership->view.map.version);
+    return writer;
+}
+
+static void put_custody(struct hr_ownership *ownership, struct hr_store_batch *batch)
+{
+    struct hr_le_writer writer = begin_record(ownership);
+    hr_recovery_write(&ownership->handover.recovery, &writer);
+    put(batch, &custody_key, ownership->record, writer.used);
+}
+
+static void put_successions(struct hr_ownership *ownership, uint32_t half, struct hr_store_batch *batch)
+{
+    struct hr_le_writer writer = begin_record(ownership);
     for (uint32_t p = half * HALF; p < (half + 1) * HALF; p++) {
         const struct hr_succession *succession = &ownership->successions[p];
         hr_predecessors_write(&writer, succession->predecessors);
@@ -125,6 +147,7 @@ bool hr_ownership_next_record(struct hr_ownership *ownership, struct hr_store_ba
     for (uint32_t half = 0; half < 2 && ownership->stores_successions; half++) {
         put_successions(ownership, half, batch);
     }
+    put_custody(ownership, batch);
     ownership->changes.written = ownership->changes.latest;
     *ret_mark = ownership->changes.latest;
     return true;
@@ -185,7 +208,25 @@ static enum hr_err restore_map(struct hr_ownership *ownership, struct hr_span pa
     return HR_OK;
 }
 
-/* The record is read after the map, and is obsolete if it was written under another map. */
+/* False if the record is obsolete, because an earlier release has stored another map since. */
+static bool read_map_version(const struct hr_view *view, struct hr_le_reader *reader)
+{
+    const uint64_t cluster_id = hr_le_read_u64(reader), version = hr_le_read_u64(reader);
+    return cluster_id != 0 && cluster_id == view->map.cluster_id && version == view->map.version;
+}
+
+static enum hr_err restore_custody(struct hr_ownership *ownership, struct hr_span payload)
+{
+    struct hr_le_reader reader = hr_le_reader_of(payload);
+    if (payload.bytes != CUSTODY_BYTES || hr_le_read_u8(&reader) != RECORD_VERSION) {
+        return HR_E_CORRUPT;
+    }
+    if (read_map_version(&ownership->view, &reader)) {
+        hr_recovery_read(&ownership->handover.recovery, &reader);
+    }
+    return HR_OK;
+}
+
 static enum hr_err restore_successions(struct hr_ownership *ownership, uint32_t half, struct hr_span payload)
 {
     const struct hr_view *view = &ownership->view;
@@ -194,7 +235,7 @@ static enum hr_err restore_successions(struct hr_ownership *ownership, uint32_t 
         return HR_E_CORRUPT;
     }
     ownership->stores_successions = true;
-    if (hr_le_read_u64(&reader) != view->map.cluster_id || hr_le_read_u64(&reader) != view->map.version) {
+    if (!read_map_version(view, &reader)) {
         return HR_OK;
     }
     for (uint32_t p = half * HALF; p < (half + 1) * HALF; p++) {
@@ -206,6 +247,7 @@ static enum hr_err restore_successions(struct hr_ownership *ownership, uint32_t 
             hr_le_read_u8(&reader) != 0 && hr_assignment_first_holder(&view->map.assignments[p]) == view->self;
         if (succession->is_pinned) {
             hr_holdings_restore(&ownership->holdings, p, true);
+            hr_recovery_restore(&ownership->handover.recovery, p, false);
             ownership->holdings.prior_epochs[p] = succession->predecessors.names[0];
         }
     }
@@ -256,6 +298,8 @@ enum hr_err hr_ownership_restore(struct hr_ownership *ownership, const struct hr
         err = restore_map(ownership, record->payload, now);
     } else if (record->kind == HR_RECORD_OWNERSHIP && is_key(record->key, &vote_key)) {
         err = restore_vote(ownership, record->payload, now);
+    } else if (record->kind == HR_RECORD_CUSTODY && is_key(record->key, &custody_key)) {
+        err = restore_custody(ownership, record->payload);
     }
     for (uint32_t half = 0; half < 2; half++) {
         if (record->kind == HR_RECORD_OWNERSHIP && is_key(record->key, &succession_keys[half])) {

@@ -9,7 +9,7 @@
 #include "region/ownership/leader.h"
 #include "region/ownership/ownership.h"
 
-#define HR_OWNERSHIP_RECORD_BYTES_MAX (2048 + HR_PARTITION_SET_BYTES + HR_PARTITION_MAP_BYTES_MAX)
+#define HR_OWNERSHIP_RECORD_BYTES_MAX (4096 + HR_PARTITION_SET_BYTES + HR_PARTITION_MAP_BYTES_MAX)
 
 struct hr_ownership {
     struct hr_view view;

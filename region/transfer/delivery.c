@@ -31,14 +31,18 @@ bool hr_delivery_is_wanted(const struct hr_delivery *delivery)
 
 bool hr_delivery_may_copy(const struct hr_delivery *delivery, uint32_t partition)
 {
-    return !hr_recovery_keeps(delivery->recovery, partition) && is_wanted(delivery, partition, false);
+    return !hr_custody_returns_strict_entries(&delivery->recovery->partitions[partition]) &&
+           is_wanted(delivery, partition, false);
 }
 
 /* True if the message may change this id's partition. */
 static bool may_apply(const struct hr_delivery *delivery, struct hr_id128 id)
 {
     uint32_t p = hr_partition_of(id);
-    bool may = delivery->head.kind == HR_HAND_COPY ? hr_delivery_may_copy(delivery, p) : p == delivery->head.partition;
+    bool may = p == delivery->head.partition;
+    if (delivery->head.kind == HR_HAND_COPY) {
+        may = is_wanted(delivery, p, false) && !hr_custody_is_offered(&delivery->recovery->partitions[p]);
+    }
     hr_assert(!may || !hr_holdings_has(delivery->hand->holdings, p));
     return may;
 }
@@ -54,7 +58,7 @@ static bool is_copy(const struct hr_delivery *delivery)
 }
 
 /* `id` is the counter's, also for a lease. */
-static void receive(const struct hr_delivery *delivery, struct hr_id128 id, const struct hr_arrival *arrival)
+static void receive(struct hr_delivery *delivery, struct hr_id128 id, const struct hr_arrival *arrival)
 {
     struct hr_hand *hand = delivery->hand;
     struct hr_limiter *limiter = limiter_of(hand, id);
@@ -67,10 +71,13 @@ static void receive(const struct hr_delivery *delivery, struct hr_id128 id, cons
         return;
     }
     hand->left_out++;
-    if (!is_copy(delivery)) {
+    if (is_copy(delivery)) {
+        hr_shedding_note_missing(hand, p);
+    } else if (err == HR_E_FULL && arrival->is_retained) {
+        delivery->lacks_room = true;
+    } else {
         return;
     }
-    hr_shedding_note_missing(hand, p);
     if (hr_lone_is_arrival(limiter, arrival)) {
         hand->holdings->lone_copies[p] = HR_LONE_MISSING;
     }
@@ -97,7 +104,7 @@ static void apply_counters(struct hr_delivery *delivery, enum hr_source source)
     enum hr_err err = hr_segment_open(&record, &hand->reader);
     struct hr_segment_reader ahead = hand->reader;
     const struct hr_arrival arrival = {source, hr_hand_age(hand, delivery->from, ahead.saved_at, delivery->now.steady),
-                                       .counter = &hand->counter};
+                                       .counter = &hand->counter, .is_retained = delivery->is_retained};
     for (uint32_t i = 0; err == HR_OK && (err = hr_segment_next(&hand->reader, &hand->counter, &is_forgotten)) == HR_OK;
          i++) {
         if (i % FETCHED_TOGETHER == 0) {

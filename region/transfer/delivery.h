@@ -14,12 +14,14 @@ struct hr_delivery {
     struct hr_hand_head head;
     struct hr_le_reader body;
     struct hr_now now;
+    bool is_retained; /* see hr_arrival */
+    bool lacks_room;  /* set if a counter of a hand-over was left out */
 };
 
 /* True if the map lets the sender send the header's partition here: as a hand-over or a copy, by the flags. */
 bool hr_delivery_is_wanted(const struct hr_delivery *delivery);
 
-/* True if the sender may replicate changes of this partition to this node. */
+/* True if the sender may replicate to this node what the partition has besides counters. */
 bool hr_delivery_may_copy(const struct hr_delivery *delivery, uint32_t partition);
 
 /* A copy for which there is no room is noted as missing (shedding.h). */

@@ -20,7 +20,6 @@ void hr_handover_init(struct hr_handover *handover)
 void hr_handover_add_peer(struct hr_handover *handover, const struct hr_peer *peer)
 {
     handover->hand.streams[peer->slot].peer_boot = 0;
-    hr_recovery_add_peer(&handover->recovery, peer);
     handover->migration.peers[peer->slot] = (struct hr_migration_peer){0};
     hr_replication_skip_batches(&handover->replication, peer);
 }
@@ -35,7 +34,7 @@ void hr_handover_open(struct hr_handover *handover, const struct hr_peer *peer, 
 {
     if (hr_stream_open(&handover->hand.streams[peer->slot], boot)) {
         hr_migration_restart(&handover->migration, peer);
-        hr_recovery_resend(&handover->recovery, peer, now);
+        hr_recovery_restart(&handover->recovery, peer, now);
         hr_handover_lose_copies(handover, peer);
     }
 }
@@ -53,7 +52,11 @@ void hr_handover_review(struct hr_handover *handover)
 static bool deliver(struct hr_handover *handover, const struct hr_peer *peer, struct hr_span message, struct hr_now now)
 {
     struct hr_view *view = handover->hand.view;
-    struct hr_delivery delivery = {&handover->hand, &handover->recovery, peer, {0}, hr_le_reader_of(message), now};
+    struct hr_delivery delivery = {.hand = &handover->hand,
+                                   .recovery = &handover->recovery,
+                                   .from = peer,
+                                   .body = hr_le_reader_of(message),
+                                   .now = now};
     uint64_t cluster_id, version;
     if (!hr_hand_read_head(&delivery.body, &delivery.head, &cluster_id, &version)) {
         view->malformed++;
@@ -81,6 +84,15 @@ static bool deliver(struct hr_handover *handover, const struct hr_peer *peer, st
     case HR_HAND_MERGED:
     case HR_HAND_RETURN:
         return hr_recovery_receive(&handover->recovery, peer, delivery.head, &delivery.body, now);
+    case HR_HAND_QUERY:
+        hr_recovery_receive_query(&handover->recovery, peer, &delivery.body);
+        break;
+    case HR_HAND_ANSWERS:
+        hr_recovery_receive_answers(&handover->recovery, peer, &delivery.body, now.steady);
+        break;
+    case HR_HAND_RECEIPT:
+        hr_recovery_receive_receipt(&handover->recovery, peer, &delivery.body);
+        break;
     case HR_HAND_MARKS:
         hr_hand_receive_marks(&handover->hand, hr_delivery_rest(&delivery), now.wall);
         break;
@@ -124,24 +136,19 @@ static void pump_batches(struct hr_handover *handover, const struct hr_peer *pee
     }
 }
 
-/* Merges go before full copies. If those kept a stream full, recovery would give up, and its counters be overwritten.
- */
+/* Answers go first: a source must learn that its hand-over did not fit before changes overwrite what was left out. */
 void hr_handover_pump(struct hr_handover *handover, struct hr_now now)
 {
     const struct hr_view *view = handover->hand.view;
-    const uint32_t peer_count = view->self != HR_NODE_NONE ? view->peer_count : 0;
-    const bool has_merges = handover->recovery.count > 0;
     handover->migration.resume_at = INT64_MAX;
-    for (uint32_t i = 0; i < peer_count; i++) {
-        if (view->peers[i].node != HR_NODE_NONE) {
-            pump_batches(handover, &view->peers[i], now.steady);
-            hr_migration_pump(&handover->migration, &view->peers[i], !has_merges, now);
-        }
+    for (uint32_t i = 0; i < view->peer_count && view->map.cluster_id != 0; i++) {
+        hr_recovery_pump_answers(&handover->recovery, &view->peers[i], now.steady);
     }
     hr_recovery_pump(&handover->recovery, now);
-    for (uint32_t i = 0; has_merges && i < peer_count; i++) {
+    for (uint32_t i = 0; i < view->peer_count && view->self != HR_NODE_NONE; i++) {
         if (view->peers[i].node != HR_NODE_NONE) {
-            hr_migration_pump(&handover->migration, &view->peers[i], true, now);
+            pump_batches(handover, &view->peers[i], now.steady);
+            hr_migration_pump(&handover->migration, &view->peers[i], now);
         }
     }
     hr_replication_release_batches(&handover->replication);
@@ -203,7 +210,5 @@ void hr_handover_tick(struct hr_handover *handover, struct hr_now now)
     drop_some(handover, now);
     hr_shedding_tick(&handover->hand, &handover->recovery,
                      hr_min(partitions_per_tick(handover->hand.holdings), DROPS_MAX), now);
-    if (handover->recovery.count > 0) {
-        hr_recovery_tick(&handover->recovery, partitions_per_tick(handover->hand.holdings), now.steady);
-    }
+    hr_recovery_tick(&handover->recovery, partitions_per_tick(handover->hand.holdings), now.steady);
 }

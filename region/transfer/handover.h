@@ -5,8 +5,8 @@
  *   partition is some hundred kilobytes at ten million counters and takes a few ms, so there is no pre-copy phase.
  * - replication.h sends the standby its part of each store batch: COPY, CAP, REPLIES. The standby stores that with its
  *   own next batch, so its crash loses only the last flush interval.
- * - recovery.h sends a replaced owner's counters to the current owner: MERGE.., RETURN.., MERGED.
- * - shedding.h asks the owner to repeat a full copy for which there was no room: RESEND, which is only a header.
+ * - recovery.h offers counters in custody to their holder: QUERY, MERGE.., RETURN.., MERGED; and back ANSWERS, RECEIPT.
+ * - shedding.h asks the owner to repeat a full copy that this node did not take: RESEND, which is only a header.
  * - By gossip alone, a mark could arrive after the counters that it covers. So a merge and the END of a hand-over
  *   are preceded by MARKS, with the entries that are new in the sender's table of marks since its last MARKS.
  *
@@ -15,11 +15,15 @@
  *
  * Format, little-endian: kind 1, cluster id 8, map version 8, partition 2, epoch 4, flags 1, then
  *
+ *     BEGIN            the replication id 8. Levels below 7 send none, and ignore it
  *     SNAPSHOTS, COPY  segment length 4 (may be 0), a segment (storage/format/segment.h), leases
  *     a lease          kind 1, id 16, and for a put the payload of storage/format/snapshots.h
  *     MERGE            segment length 4, a segment
  *     END              the last epoch known to have ended in a failover 4
  *     MERGED           the number of counters and items 4. 0.2.0 appends more to END and MERGED; that is ignored
+ *     QUERY            one bit for each partition 512
+ *     ANSWERS          the last message received 8, then entries: partition 2, enum hr_offer_answer 1, replication id 8
+ *     RECEIPT          the last message whose answers also hold for the store 8
  *     MARKS            entries of limiter/signal/marks.h
  *     REPLY, RETURN    opaque bytes (hr_ownership_replies)
  *     CAP              the payload of an HR_RECORD_CAP

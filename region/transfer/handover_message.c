@@ -41,7 +41,7 @@ bool hr_hand_read_head(struct hr_le_reader *reader, struct hr_hand_head *ret_hea
     ret_head->partition = hr_le_read_u16(reader);
     ret_head->epoch = hr_le_read_u32(reader);
     ret_head->flags = hr_le_read_u8(reader);
-    return !reader->failed && ret_head->kind >= HR_HAND_BEGIN && ret_head->kind <= HR_HAND_MARKS &&
+    return !reader->failed && ret_head->kind >= HR_HAND_BEGIN && ret_head->kind <= HR_HAND_RECEIPT &&
            ret_head->partition < HR_PARTITIONS && *ret_cluster_id != 0;
 }
 
@@ -79,6 +79,13 @@ struct hr_age hr_hand_reply_age(struct hr_hand *hand, const struct hr_peer *peer
         stream->reply_at = now;
     }
     return hr_age_measured(peer_time(stream->reply_stamp, now - stream->reply_at) - written_at);
+}
+
+bool hr_hand_has_receipts(const struct hr_hand *hand, const struct hr_peer *peer)
+{
+    const struct hr_members *members = hand->view->members;
+    return hr_member_level(&members->all[members->self]) >= HR_LEVEL_CUSTODY &&
+           (peer == NULL || hr_view_level(hand->view, peer) >= HR_LEVEL_CUSTODY);
 }
 
 bool hr_hand_is_queue_short(const struct hr_hand *hand, const struct hr_peer *peer)

@@ -23,9 +23,12 @@ enum hr_hand_kind {
     HR_HAND_REPLIES = 7,
     HR_HAND_MERGE = 8,
     HR_HAND_RESEND = 9,
-    HR_HAND_MERGED = 10, /* protocol level 4 */
-    HR_HAND_RETURN = 11, /* protocol level 4 */
-    HR_HAND_MARKS = 12,  /* protocol level 4 */
+    HR_HAND_MERGED = 10,  /* protocol level 4 */
+    HR_HAND_RETURN = 11,  /* protocol level 4 */
+    HR_HAND_MARKS = 12,   /* protocol level 4 */
+    HR_HAND_QUERY = 13,   /* protocol level 7 */
+    HR_HAND_ANSWERS = 14, /* protocol level 7 */
+    HR_HAND_RECEIPT = 15, /* protocol level 7 */
 };
 enum hr_hand_lease { HR_HAND_LEASE_PUT = 1, HR_HAND_LEASE_END = 2, HR_HAND_LEASE_NONE = 3, HR_HAND_LEASE_PUT_AGED = 4 };
 
@@ -35,7 +38,8 @@ enum hr_hand_lease { HR_HAND_LEASE_PUT = 1, HR_HAND_LEASE_END = 2, HR_HAND_LEASE
 #define HR_HAND_FIRST 4U    /* MERGE, MERGED: the first message of its partition */
 #define HR_HAND_COMPLETE 8U /* MERGE, MERGED: the sender has not crashed since it last held the partition */
 /* The flag 16 is taken: 0.2.0 sends it. */
-#define HR_HAND_OPTIONAL 32U /* a full copy that the receiver refuses if it keeps the partition for a merge */
+#define HR_HAND_OPTIONAL 32U            /* a full copy that even a receiver below HR_LEVEL_CUSTODY may refuse */
+#define HR_HAND_RETAINED 64U            /* MERGE, MERGED: the sender keeps the counters until it has a receipt */
 #define HR_HAND_CHUNK_BYTES (16U << 10) /* the approximate size of a snapshot message */
 #define HR_HAND_LEASE_BYTES_MAX (8U << 10)
 
@@ -45,7 +49,7 @@ struct hr_hand_head {
     uint32_t partition, epoch;
 };
 
-/* The standby copies that this node lacks for want of memory (shedding.h). */
+/* The standby copies that this node lacks for want of memory (shedding.h), or has refused (custody.h). */
 enum hr_copy_state { HR_COPY_KEPT, HR_COPY_MISSING, HR_COPY_REQUESTED };
 struct hr_shed {
     uint8_t states[HR_PARTITIONS]; /* enum hr_copy_state */
@@ -87,6 +91,9 @@ struct hr_age hr_hand_age(const struct hr_hand *hand, const struct hr_peer *peer
 /* The same for an item of hr_ownership_replies, whose clock is known only from the peer's earlier items. The result is
  * how much longer this item took to arrive than the fastest of the last minute; 0 if there was none. */
 struct hr_age hr_hand_reply_age(struct hr_hand *hand, const struct hr_peer *peer, struct hr_span reply, hr_ns now);
+
+/* True if this node and the peer are at HR_LEVEL_CUSTODY. peer may be NULL, to ask about this node alone. */
+bool hr_hand_has_receipts(const struct hr_hand *hand, const struct hr_peer *peer);
 
 /* True if so little is queued that another partition would not wait for room. */
 bool hr_hand_is_queue_short(const struct hr_hand *hand, const struct hr_peer *peer);

@@ -23,7 +23,11 @@ struct hr_departure {
 /* An incoming transfer that the map called for when it began. */
 struct hr_incoming {
     bool is_active;
-    bool is_merged; /* merged with the local counters instead of replacing them (recovery.h) */
+    bool is_merged;   /* a hand-over is merged into counters in custody, instead of replacing them (custody.h) */
+    bool is_refused;  /* the counters of a full copy are ignored, for the same reason */
+    bool is_retained; /* the source keeps what finds no room here */
+    bool lacks_room;  /* and some counter has found none */
+    struct hr_replication_id id;
     uint8_t flags;
     uint32_t partition, epoch;
 };
@@ -66,8 +70,8 @@ void hr_migration_resend(struct hr_migration *migration, const struct hr_peer *p
 /* True if the peer has acknowledged all full copies that it is due. */
 bool hr_migration_has_copied(const struct hr_migration *migration, const struct hr_peer *peer);
 
-/* Queues as much as the peer's stream and the pacing allow. may_copy: full copies may begin too. */
-void hr_migration_pump(struct hr_migration *migration, const struct hr_peer *peer, bool may_copy, struct hr_now now);
+/* Queues as much as the peer's stream and the pacing allow. */
+void hr_migration_pump(struct hr_migration *migration, const struct hr_peer *peer, struct hr_now now);
 
 /* A BEGIN, SNAPSHOTS, REPLY or END message. */
 void hr_migration_receive(struct hr_migration *migration, struct hr_delivery *delivery);

@@ -18,6 +18,12 @@ void hr_shedding_note_missing(struct hr_hand *hand, uint32_t partition)
     hand->holdings->parts[partition] &= (uint8_t)~HR_PART_WHOLE;
 }
 
+void hr_shedding_refuse(struct hr_hand *hand, uint32_t partition)
+{
+    hr_shedding_note_missing(hand, partition);
+    hand->holdings->lone_copies[partition] = HR_LONE_MISSING;
+}
+
 /* When memory is nearly full, a full copy is taken only if it replaces a complete one, which needs little room. */
 void hr_shedding_begin_arrival(struct hr_hand *hand, uint32_t partition, bool is_give)
 {
@@ -108,7 +114,7 @@ static bool is_dispensable(const struct hr_hand *hand, const struct hr_recovery 
            !hr_recovery_keeps(recovery, p);
 }
 
-/* The last resort: a lost count of this node's own would open a cap, whereas a missing copy only closes it. */
+/* The last resort: a missing count of this node's own closes a cap now, a missing copy only after a failover. */
 static void drop_lone_copies(struct hr_hand *hand, const struct hr_recovery *recovery, struct hr_limiter *limiter,
                              struct hr_now now)
 {

@@ -16,6 +16,9 @@
  * strict caps. */
 void hr_shedding_note_missing(struct hr_hand *hand, uint32_t partition);
 
+/* Records that a full copy was refused because of custody. It is requested again when that has ended. */
+void hr_shedding_refuse(struct hr_hand *hand, uint32_t partition);
+
 /* has_copy overrides the state, which is stale if the node has held the partition since and kept it as a copy. */
 static inline bool hr_shedding_is_missing(const struct hr_hand *hand, uint32_t partition)
 {
@@ -29,7 +32,7 @@ void hr_shedding_begin_arrival(struct hr_hand *hand, uint32_t partition, bool is
 void hr_shedding_end_arrival(struct hr_hand *hand, uint32_t partition);
 
 /* Call before counters are handed over to this node, or merged. If memory is short it drops copies at once, because
- * partitions arrive faster than ticks make room, and a counter that finds none is lost. */
+ * partitions arrive faster than ticks make room. */
 void hr_shedding_make_room(struct hr_hand *hand, const struct hr_recovery *recovery, uint32_t partition,
                            struct hr_now now);
 

@@ -162,17 +162,17 @@ void hr_holdings_give(struct hr_holdings *holdings, uint32_t p)
              (uint8_t)((holdings->parts[p] & ~(HR_PART_HOLDS | HR_PART_FROZEN | HR_PART_COPIED)) | HR_PART_GIVEN));
 }
 
-void hr_holdings_take(struct hr_holdings *holdings, uint32_t p, bool is_from_own_copy, hr_ns now)
+void hr_holdings_take(struct hr_holdings *holdings, uint32_t p, bool is_incomplete, hr_ns now)
 {
     hr_assert(holdings->view->map.assignments[p].owner == holdings->view->self);
     hr_assert(!hr_holdings_has(holdings, p));
     set_part(holdings, p, HR_PART_HOLDS);
-    if (is_from_own_copy) {
+    if (is_incomplete) {
         hr_holdings_take_over(holdings, p, now);
     } else {
         hr_limiter_range_accept(hr_holdings_limiter(holdings, p), hr_partition_range(p), now);
     }
-    if (is_from_own_copy || holdings->view->map.assignments[p].mode == HR_SOURCE_COPY) {
+    if (is_incomplete || holdings->view->map.assignments[p].mode == HR_SOURCE_COPY) {
         open_failover(holdings, p);
     }
     holdings->has_copy[p] = false;

@@ -65,9 +65,9 @@ static inline uint32_t hr_holdings_epoch(const struct hr_holdings *holdings, uin
     return prior != 0 ? prior : holdings->view->map.assignments[p].epoch;
 }
 
-/* The two ends of a hand-over. is_from_own_copy: the source had nothing to send. */
+/* The two ends of a hand-over. is_incomplete: the source had nothing to send, or not all had room. */
 void hr_holdings_give(struct hr_holdings *holdings, uint32_t p);
-void hr_holdings_take(struct hr_holdings *holdings, uint32_t p, bool is_from_own_copy, hr_ns now);
+void hr_holdings_take(struct hr_holdings *holdings, uint32_t p, bool is_incomplete, hr_ns now);
 
 /* True if all partitions would fit on this node, judged by those that it has. False while it has too few. */
 bool hr_holdings_would_fit_all(const struct hr_holdings *holdings);

@@ -124,6 +124,23 @@ static void feed_record(struct world *world, const char *name, const uint8_t *pa
     (void)err; /* whatever it says, it has to hold */
 }
 
+/* The record is longer than any input, so the input is repeated. */
+static void feed_custody(struct world *world, const uint8_t *part, size_t bytes)
+{
+    static uint8_t payload[17 + HR_RECOVERY_RECORD_BYTES];
+    const struct hr_store_key key = {.bytes = 2, .at = {HR_RECORD_CUSTODY, 'c'}};
+    struct hr_le_writer writer = hr_le_writer_of(payload, sizeof(payload));
+    hr_le_write_u8(&writer, 1);
+    hr_le_write_u64(&writer, world->ownership->view.map.cluster_id);
+    hr_le_write_u64(&writer, world->ownership->view.map.version);
+    while (bytes > 0 && writer.used < sizeof(payload)) {
+        hr_le_write_u8(&writer, part[writer.used % bytes]);
+    }
+    const struct hr_record record = {HR_RECORD_CUSTODY, hr_store_key_span(&key), {(const char *)payload, writer.used}};
+    enum hr_err err = hr_ownership_restore(world->ownership, &record, world->now.steady);
+    (void)err;
+}
+
 static void feed_part(struct world *world, uint8_t kind, const uint8_t *part, size_t bytes)
 {
     switch (kind % 6) {
@@ -145,6 +162,7 @@ static void feed_part(struct world *world, uint8_t kind, const uint8_t *part, si
         break;
     default:
         feed_record(world, "vote", part, bytes);
+        feed_custody(world, part, bytes);
         break;
     }
 }

@@ -2,6 +2,9 @@
 
 #include <sys/mman.h>
 
+#include "node/core/core_state.h"
+#include "region/transfer/recovery.h"
+
 #define PACKETS_MAX 65536
 #define NEAR_NS (HR_NS_PER_MS / 5)
 #define FAR_NS (40 * HR_NS_PER_MS)
@@ -65,7 +68,7 @@ static enum hr_err restore_record(void *user, const struct hr_record *record)
     if (restoring->kind == HR_RECORD_COUNTER) {
         return hr_shard_restore_counters(hr_core_shard(restoring->core), record, 0, restoring->now);
     }
-    if (restoring->kind == HR_RECORD_OWNERSHIP) {
+    if (restoring->kind == HR_RECORD_OWNERSHIP || restoring->kind == HR_RECORD_CUSTODY) {
         return hr_core_restore_ownership(restoring->core, record, (struct hr_now){0});
     }
     if (hr_core_caps(restoring->core) == NULL) {
@@ -85,7 +88,8 @@ static void ignore_results(void *user, const struct hr_store_result *results, si
 
 static void restore(struct cluster *cluster, uint32_t index)
 {
-    static const enum hr_record_kind kinds[] = {HR_RECORD_COUNTER, HR_RECORD_OWNERSHIP, HR_RECORD_CAP};
+    static const enum hr_record_kind kinds[] = {HR_RECORD_COUNTER, HR_RECORD_OWNERSHIP, HR_RECORD_CUSTODY,
+                                                HR_RECORD_CAP};
     static uint8_t memory[1U << 18];
     struct node *node = &cluster->nodes[index];
     struct restoring restoring = {.core = cluster->cores[index], .now = cluster_now(cluster, index)};
@@ -97,6 +101,9 @@ static void restore(struct cluster *cluster, uint32_t index)
         restoring.kind = kinds[i];
         assert_int_equal(hr_store_load(node->store, kinds[i], restore_record, &restoring, &loaded), HR_OK);
         assert_int_equal(loaded.bad, 0);
+    }
+    if (restoring.core->ownership != NULL) {
+        hr_recovery_note_crash(hr_ownership_recovery(restoring.core->ownership));
     }
     assert_int_equal(hr_store_commit(node->store, 1, &restoring.unwanted), HR_OK);
     hr_store_drain(node->store);

@@ -13,6 +13,7 @@
 #include "gossip/message/protocol_level.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/save.h"
+#include "region/transfer/recovery.h"
 #include "storage/format/segment.h"
 #include "storage/format/snapshots.h"
 #include "tests/lib/arrivals.h"
@@ -159,6 +160,7 @@ static void load_disk(struct sim *sim, struct sim_node *node, hr_ns down_ns)
         assert_int_equal(hr_record_decode(op.key, op.value, &record), HR_OK);
         assert_int_equal(hr_ownership_restore(node->ownership, &record, now.steady), HR_OK);
     }
+    hr_recovery_note_crash(hr_ownership_recovery(node->ownership));
 }
 
 static bool is_busy(void *user, uint32_t partition)
@@ -353,7 +355,7 @@ static void commit_put(struct sim_disk *disk, const struct hr_batch_op *op)
     struct hr_lease_snapshot lease;
     bool is_forgotten;
     assert_int_equal(hr_record_decode(op->key, op->value, &record), HR_OK);
-    if (record.kind == HR_RECORD_OWNERSHIP) {
+    if (record.kind == HR_RECORD_OWNERSHIP || record.kind == HR_RECORD_CUSTODY) {
         struct hr_store_key key = {.bytes = (uint8_t)op->key.bytes};
         memcpy(key.at, op->key.at, op->key.bytes);
         assert_int_equal(hr_batch_put(&disk->ownership, &key, record.payload), HR_OK);

@@ -27,7 +27,7 @@
 
 /* What a node's disk holds: the last committed records of the ownership, counters, leases. */
 struct sim_disk {
-    struct hr_store_batch ownership; /* at most the two records */
+    struct hr_store_batch ownership; /* its latest records */
     uint8_t ownership_memory[HR_OWNERSHIP_BATCH_BYTES];
     uint32_t counter_count, lease_count;
     struct hr_counter_snapshot counters[512];

@@ -137,10 +137,31 @@ static void check_journal(const struct hr_core *first, hr_ns now, struct hr_prob
     }
 }
 
+static void check_custody(const struct hr_core *first, hr_ns now, struct hr_problems *problems)
+{
+    const struct hr_ownership *ownership = hr_core_ownership(first);
+    if (ownership == NULL) {
+        return;
+    }
+    const struct hr_ownership_counts counts = hr_ownership_counts(ownership, now);
+    if (counts.without_room > 0) {
+        hr_problems_add(problems, HR_PROBLEM_COUNTERS_RETAINED,
+                        "Raise memory.counters on the other nodes, or add a node. Keep this node's disk.",
+                        "It keeps the counters of %" PRIu32 " partitions, because their owners have no room for them.",
+                        counts.without_room);
+    } else if (counts.offered > 0 && counts.are_offers_stalled) {
+        hr_problems_add(problems, HR_PROBLEM_COUNTERS_RETAINED,
+                        "Check the status of the other nodes of the region. Keep this node's disk.",
+                        "It keeps the counters of %" PRIu32 " partitions, because their owners have not stored them.",
+                        counts.offered);
+    }
+}
+
 void hr_check_region(const struct hr_control *control, hr_ns now, struct hr_problems *problems)
 {
     check_members(control, now, problems);
     check_standby(control, problems);
     check_layout(control, now, problems);
     check_journal(control->cores[0], now, problems);
+    check_custody(control->cores[0], now, problems);
 }

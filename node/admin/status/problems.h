@@ -22,6 +22,7 @@
     X(HR_PROBLEM_MEMBER_SILENT, "member_silent", "nodes.md#a-node-is-away")                                            \
     X(HR_PROBLEM_NO_STANDBY, "no_standby", "disasters.md#a-region-has-no-standby")                                     \
     X(HR_PROBLEM_USAGE_INCOMPLETE, "usage_incomplete", "nodes.md#a-node-is-away")                                      \
+    X(HR_PROBLEM_COUNTERS_RETAINED, "counters_retained", "nodes.md#a-node-retains-counters") \
     X(HR_PROBLEM_MERGE_WAITING, "merge_waiting", "nodes.md#a-node-is-away")                                            \
     X(HR_PROBLEM_JOURNAL_STUCK, "journal_stuck", "nodes.md#a-node-is-away")                                            \
     X(HR_PROBLEM_REGION_UNREACHABLE, "region_unreachable", "regions.md#a-region-is-unreachable")                       \

@@ -340,6 +340,7 @@ bool hr_restore_load(struct hr_restore *restore, struct hr_problem *ret_problem)
            load_leases(restore, ret_problem) &&
            load_kind(restore, HR_RECORD_REPLY, visit_replies, "reply", ret_problem) &&
            load_kind(restore, HR_RECORD_OWNERSHIP, visit_ownership, "partition", ret_problem) &&
+           load_kind(restore, HR_RECORD_CUSTODY, visit_ownership, "custody", ret_problem) &&
            load_kind(restore, HR_RECORD_CAP, visit_cap, "cap", ret_problem) && check_other_kinds(restore, ret_problem);
 }
 

@@ -322,7 +322,8 @@ bool hr_cap_keeper_has_unsaved_marks(const struct hr_cap_keeper *keeper)
     hr_cap_lock(keeper);
     bool has = keeper->store.marks.is_unsaved || keeper->store.marks.is_writing;
     for (uint32_t p = 0; p < HR_PARTITIONS && keeper->ledger.backlog_count > 0 && !has; p++) {
-        has = keeper->partitions.marks[p].is_storing && keeper->ledger.partitions[p].has_backlog;
+        const struct hr_cap_mark *mark = &keeper->partitions.marks[p];
+        has = (mark->is_storing || mark->stored_lost_at_ns != 0) && keeper->ledger.partitions[p].has_backlog;
     }
     hr_cap_unlock(keeper);
     return has;

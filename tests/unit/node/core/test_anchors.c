@@ -156,9 +156,9 @@ static void merge_last_node(void)
 {
     cluster.is_mute[2] = cluster.is_deaf[2] = false;
     const struct hr_recovery *recovery = hr_ownership_recovery(cluster.cores[2]->ownership);
-    for (uint32_t ms = 0, has_begun = 0; !has_begun || recovery->count > 0; ms++) {
+    for (uint32_t ms = 0, has_begun = 0; !has_begun || hr_recovery_unmerged_count(recovery) > 0; ms++) {
         assert_true(ms < 5000);
-        has_begun |= recovery->count > 0;
+        has_begun |= hr_recovery_unmerged_count(recovery) > 0;
         advance(&cluster, 1000);
     }
 }
