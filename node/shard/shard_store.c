@@ -266,15 +266,20 @@ static void save_batch_again(struct hr_shard *shard)
 }
 
 /* Reduces a failed batch to its deletes, which are recorded nowhere else. This works in place, because no operation is
- * written to a later offset than it was read from. */
+ * written to a later offset than it was read from.
+ *
+ * The deletes of leases may fill only a quarter of the batch, or a disk that keeps refusing them would leave no room
+ * for the changes that go to the standbys. A lease whose record stays comes back at a restart, until its ttl ends. */
 static void keep_deletes(struct hr_store_batch *batch)
 {
     struct hr_store_batch all = *batch;
     size_t offset = 0;
     struct hr_batch_op op;
+    struct hr_id128 id;
     hr_batch_clear(batch);
     while (hr_batch_next(&all, &offset, &op)) {
-        if (!op.is_put && hr_batch_delete_span(batch, op.key) != HR_OK) {
+        const bool is_excess = batch->bytes > batch->bytes_max / 4 && hr_batch_op_is_of(&op, HR_RECORD_LEASE, &id);
+        if (!op.is_put && !is_excess && hr_batch_delete_span(batch, op.key) != HR_OK) {
             return; /* cannot happen: it fitted before */
         }
     }

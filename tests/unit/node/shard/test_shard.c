@@ -15,6 +15,7 @@
 #include "limiter/limiter_state.h"
 #include "node/shard/counter_log.h"
 #include "node/shard/shard.h"
+#include "node/shard/shard_state.h"
 #include "rpc/api/response.h"
 #include "storage/format/reply_segment.h"
 #include "storage/format/segment.h"
@@ -1782,6 +1783,26 @@ static void a_lease_that_was_released_stays_released_though_the_store_failed(voi
     close_rig(rig);
 }
 
+/* The standbys get only what is in a batch. */
+static void refused_deletes_leave_room_for_changes(void **state)
+{
+    (void)state;
+    struct hr_limit limit = limit_of("q", quota_rule(1000), HR_PERIODIC);
+    struct rig *rig = open_rig(&limit, 1);
+    struct hr_store_batch *batch = &rig->shard->batch;
+    for (uint64_t lease = 1; batch->bytes_max - batch->bytes >= HR_SNAPSHOT_BATCH_BYTES_MAX; lease++) {
+        hr_batch_delete_lease(batch, (struct hr_id128){1, lease});
+    }
+    assert_true(take(rig, (struct ask){.cost = 5}));
+    for (uint32_t puts = 0; puts < 2; puts++) {
+        assert_true(commit(rig, true));
+        assert_int_equal(rig->batch_puts, puts);
+        fail_next(rig, HR_E_IO);
+        assert_true(settle(rig));
+    }
+    close_rig(rig);
+}
+
 /* Its record, too, must be one that can be read. */
 static void a_lease_that_ran_out_before_it_was_saved_is_no_damage(void **state)
 {
@@ -1930,6 +1951,7 @@ int main(void)
         cmocka_unit_test(throttle_rounds_a_fractional_rate_up_for_its_burst),
         cmocka_unit_test(leases_outlive_a_crash_and_end_by_release_or_ttl),
         cmocka_unit_test(a_lease_that_was_released_stays_released_though_the_store_failed),
+        cmocka_unit_test(refused_deletes_leave_room_for_changes),
         cmocka_unit_test(a_lease_that_ran_out_before_it_was_saved_is_no_damage),
         cmocka_unit_test(limits_that_changed_while_it_was_down_are_restated),
     };
