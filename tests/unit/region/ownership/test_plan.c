@@ -1,0 +1,60 @@
+/* The plan beside a silent owner whose standby is leaving. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "region/ownership/plan.h"
+
+enum { OWNER, STANDBY, OTHER, NODES };
+
+static struct hr_partition_map current, next;
+static struct hr_plan plan;
+
+static int open_plan(void **state)
+{
+    (void)state;
+    hr_partition_map_found(&current, 1, 1);
+    current.count = NODES;
+    plan = (struct hr_plan){.current = &current, .layout = HR_LAYOUT_SINGLE_OWNER, .count = NODES};
+    for (uint32_t i = 0; i < NODES; i++) {
+        current.members[i] = i + 1;
+        plan.nodes[i] = (struct hr_plan_node){.candidate = {.id = i + 1, .weight = 1}, .is_eligible = i != STANDBY};
+    }
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        current.assignments[p].standby = STANDBY;
+    }
+    plan.nodes[OWNER].is_silent = true;
+    plan.nodes[STANDBY].is_gone = true;
+    return 0;
+}
+
+static void the_last_copy_stays_and_its_next_standby_is_named_once(void **state)
+{
+    (void)state;
+    bool is_urgent;
+    assert_true(hr_plan_next(&plan, &next, &is_urgent));
+    assert_int_equal(next.assignments[0].standby, STANDBY);
+    assert_int_equal(hr_assignment_next_standby(&next.assignments[0]), OTHER);
+    current = next;
+    assert_false(hr_plan_next(&plan, &next, &is_urgent));
+}
+
+static void a_standby_that_waits_to_merge_is_replaced(void **state)
+{
+    (void)state;
+    bool is_urgent;
+    plan.nodes[STANDBY].is_waiting = true;
+    assert_true(hr_plan_next(&plan, &next, &is_urgent));
+    assert_int_equal(next.members[next.assignments[0].standby], current.members[OTHER]);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(the_last_copy_stays_and_its_next_standby_is_named_once, open_plan),
+        cmocka_unit_test_setup(a_standby_that_waits_to_merge_is_replaced, open_plan),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
