@@ -83,7 +83,7 @@ static void a_paused_owner_is_merged_over_a_lossy_network(void **state)
     region_free(scene.sim);
 }
 
-/* The sender drops its counters soon afterwards, however long the holder's flush interval is. */
+/* The sender gets its receipt soon, however long the holder's flush interval is. */
 static void a_merge_does_not_wait_for_the_flush_interval(void **state)
 {
     (void)state;
@@ -132,8 +132,8 @@ static void owner_and_standby_that_die_together_are_merged(void **state)
     region_crash(scene.sim, scene.standby);
     assert_int_equal(settled_count(scene.sim), 0);
     spend(scene.sim, 7);
-    region_start(scene.sim, scene.standby); /* the partition may move again */
-    assert_int_equal(settled_count(scene.sim), 7);
+    region_start(scene.sim, scene.standby); /* its copy is merged by maximum */
+    assert_int_equal(settled_count(scene.sim), 100);
     region_start(scene.sim, scene.owner);
     assert_int_equal(settled_count(scene.sim), 107);
     region_free(scene.sim);
@@ -226,6 +226,99 @@ static void a_node_that_founded_its_own_region_brings_its_spending(void **state)
     region_free(sim);
 }
 
+static uint32_t offered_by(const struct sim *sim, uint32_t node)
+{
+    return hr_ownership_counts(sim->nodes[node].ownership, 0).offered;
+}
+
+static void a_standby_that_stops_just_after_its_owners_crash_brings_its_copy_back(void **state)
+{
+    (void)state;
+    struct scene scene = open_scene(4); /* the owner is not the leader, so the standby is replaced at once */
+    region_run(scene.sim, SECONDS(1));
+    region_crash(scene.sim, scene.owner);
+    region_leave(scene.sim, scene.standby);
+    region_run(scene.sim, SECONDS(4));
+    assert_int_equal(settled_count(scene.sim), 0);
+    region_start(scene.sim, scene.standby);
+    assert_int_equal(settled_count(scene.sim), 100);
+    assert_int_equal(offered_by(scene.sim, scene.standby), 0);
+    region_free(scene.sim);
+}
+
+/* Clears the counter at its owner, as a reset and the sweep would. */
+static void clear_counter(struct sim *sim)
+{
+    struct fixture *fixture = &sim->nodes[region_owner(sim, hr_partition_of(sim->counters[USER]))].fixture;
+    hr_limiter_apply_forgotten(fixture->limiter, sim->counters[USER], fixture->now);
+}
+
+static void an_outdated_copy_is_not_merged_after_clean_moves(void **state)
+{
+    (void)state;
+    struct scene scene = open_scene(5);
+    region_run(scene.sim, SECONDS(1));
+    region_crash(scene.sim, scene.standby);
+    assert_int_equal(settled_count(scene.sim), 100);
+    clear_counter(scene.sim);
+    region_leave(scene.sim, scene.owner);
+    assert_int_equal(settled_count(scene.sim), 0);
+    region_start(scene.sim, scene.standby);
+    assert_int_equal(region_spent_at(scene.sim, scene.standby, USER), 100);
+    assert_int_equal(settled_count(scene.sim), 0);
+    assert_int_equal(offered_by(scene.sim, scene.standby), 0);
+    region_free(scene.sim);
+}
+
+static void no_timer_ends_custody(void **state)
+{
+    (void)state;
+    struct scene scene = lose_standby_then_owner();
+    const uint32_t partition = hr_partition_of(scene.sim->counters[USER]);
+    const uint32_t heir = region_owner(scene.sim, partition);
+    region_cut(scene.sim, scene.owner, heir, true);
+    region_set_pause(scene.sim, scene.owner, false);
+    region_run(scene.sim, SECONDS(20));
+    assert_true(hr_recovery_keeps(hr_ownership_recovery(scene.sim->nodes[scene.owner].ownership), partition));
+    assert_int_equal(region_spent_at(scene.sim, scene.owner, USER), 130);
+    region_heal(scene.sim);
+    region_run(scene.sim, SECONDS(10));
+    assert_in_range(settled_count(scene.sim), 130, 137);
+    assert_int_equal(offered_by(scene.sim, scene.owner), 0);
+    region_free(scene.sim);
+}
+
+static void the_receipt_waits_for_the_holders_store(void **state)
+{
+    (void)state;
+    struct scene scene = lose_standby_then_owner();
+    const uint32_t partition = hr_partition_of(scene.sim->counters[USER]);
+    struct hr_ownership *heir = scene.sim->nodes[region_owner(scene.sim, partition)].ownership;
+    const struct hr_recovery *recovery = hr_ownership_recovery(scene.sim->nodes[scene.owner].ownership);
+    heir->changes.counters_saved = heir->changes.counters_due;
+    region_heal(scene.sim);
+    region_run(scene.sim, SECONDS(3));
+    assert_int_equal(recovery->partitions[partition].state, HR_CUSTODY_ACCEPTED);
+    hr_ownership_counters_saved(heir, INT64_MAX);
+    region_run(scene.sim, MS(100));
+    assert_false(hr_recovery_keeps(recovery, partition));
+    region_free(scene.sim);
+}
+
+static void only_redundant_counters_are_covered_across_a_crash_or_an_older_node(void **state)
+{
+    (void)state;
+    for (uint8_t kind = 0; kind < HR_CUSTODY_KINDS; kind++) {
+        const struct hr_custody custody = {.kind = kind, .id = {10, 2}}, unknown = {.kind = kind};
+        const bool is_redundant = kind == HR_CUSTODY_REDUNDANT;
+        assert_true(hr_custody_is_covered(&custody, custody.id));
+        assert_false(hr_custody_is_covered(&custody, (struct hr_replication_id){12, 2}));
+        assert_false(hr_custody_is_covered(&unknown, HR_REPLICATION_ID_NONE));
+        assert_int_equal(hr_custody_is_covered(&custody, (struct hr_replication_id){10, 4}), is_redundant);
+        assert_int_equal(hr_custody_is_covered(&custody, HR_REPLICATION_ID_LEGACY), is_redundant);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -239,6 +332,11 @@ int main(void)
         cmocka_unit_test(an_ordinary_failover_charges_nothing_more),
         cmocka_unit_test(a_restored_backup_is_not_counted_twice),
         cmocka_unit_test(a_node_that_founded_its_own_region_brings_its_spending),
+        cmocka_unit_test(a_standby_that_stops_just_after_its_owners_crash_brings_its_copy_back),
+        cmocka_unit_test(an_outdated_copy_is_not_merged_after_clean_moves),
+        cmocka_unit_test(no_timer_ends_custody),
+        cmocka_unit_test(the_receipt_waits_for_the_holders_store),
+        cmocka_unit_test(only_redundant_counters_are_covered_across_a_crash_or_an_older_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
