@@ -81,7 +81,7 @@ struct hr_bounds_query {
     bool has_id;
     bool was_admitted;           /* an earlier answer to its id has admitted it */
     bool was_degraded;           /* an earlier answer to its id was */
-    bool has_other_limits;       /* a node of its region had another limits file, which changes one of its limits */
+    bool has_other_limits;       /* a node of its region had small pools, or a file that changes one of its limits */
     bool is_misconfigured;       /* ... and that was a fault, not an operator's rollout */
     bool is_joint;               /* of a peek: all running regions get it at the same time */
     enum hr_check check;         /* of a peek: the invariant that it is for */

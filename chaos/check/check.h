@@ -51,6 +51,7 @@
     X(SIGNALS, "signals-agree", "all workers of a region follow its reports and its latest gauge")                  \
     X(USAGE, "usage-exact", "after the faults, a quota's usage is as accurate as its class says")                   \
     X(SPENT, "spent-stays-spent", "no overload reopens a limit, and a reserved quota with deny loses no charge")    \
+    X(STORED, "stored-counts-kept", "at rest a quota has all that was stored of it, unless a store was wiped")      \
     X(IDLE, "goes-idle", "after the faults and the last request, nodes stop writing and sending counters")          \
     X(CENTRAL, "matches-central", "after the faults, a counter that is known exactly decides as a central limiter")
 

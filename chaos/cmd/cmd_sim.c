@@ -11,6 +11,7 @@
 #include "chaos/sim/limits_builtin.h"
 #include "chaos/sim/region_faults.h"
 #include "chaos/sim/shrink.h"
+#include "chaos/sim/transfer_faults.h"
 #include "chaos/world/random.h"
 #include "node/net/clock.h"
 #include "node/text/file_bytes.h"
@@ -60,7 +61,7 @@ struct wishes {
     uint64_t flush_ns;
     hr_ns start_ns;
     uint64_t strikes;
-    bool has_region_faults; /* --faults names them */
+    bool has_region_faults, has_transfer_faults; /* --faults names them */
     const char *schedule_path;
     int builtin; /* an index into builtins */
     enum workload workload;
@@ -145,7 +146,7 @@ static bool parse_faults(const char *text, void *to)
     struct wishes *wishes = to;
     wishes->faults = text;
     wishes->strikes = 0;
-    wishes->has_region_faults = false;
+    wishes->has_region_faults = wishes->has_transfer_faults = false;
     if (strcmp(text, "none") == 0) {
         return true;
     }
@@ -155,6 +156,8 @@ static bool parse_faults(const char *text, void *to)
         enum hr_sim_fault_kind strike;
         if (hr_span_equal(name, HR_SPAN(HR_REGION_FAULTS_NAME))) {
             wishes->has_region_faults = true;
+        } else if (hr_span_equal(name, HR_SPAN(HR_TRANSFER_FAULTS_NAME))) {
+            wishes->has_transfer_faults = true;
         } else if (hr_strike_find(name, &strike)) {
             wishes->strikes |= HR_STRIKE_BIT(strike);
         } else {
@@ -205,12 +208,16 @@ static int complete(struct wishes *wishes)
         return hr_cmd_usage("--keys must be %d to %d for the customer workload", HR_CUSTOMERS_MIN,
                             HR_SIM_CUSTOMERS_MAX);
     }
-    if (wishes->has_operator && (wishes->strikes & HR_ACTION_MASK) == 0) {
+    if (wishes->has_operator && (wishes->strikes & HR_ANY_ACTION_MASK) == 0) {
         wishes->strikes |= HR_ACTION_MASK;
     }
-    wishes->has_operator = (wishes->strikes & HR_ACTION_MASK) != 0;
+    wishes->has_operator = (wishes->strikes & HR_ANY_ACTION_MASK) != 0;
     if (wishes->has_operator && shared->cluster.nodes_each == 1) {
         return hr_cmd_usage("operator actions need --nodes 2 or more");
+    }
+    if (wishes->has_transfer_faults &&
+        (shared->cluster.nodes_each == 1 || shared->lasts_ns < HR_TRANSFER_FAULTS_RUN_NS_MIN)) {
+        return hr_cmd_usage("--faults " HR_TRANSFER_FAULTS_NAME " needs --nodes 2 or more, and --lasts 50s or more");
     }
     if (wishes->has_region_faults && shared->cluster.nodes_each == 1) {
         return hr_cmd_usage("--faults " HR_REGION_FAULTS_NAME " needs --nodes 2 or more");
@@ -248,7 +255,8 @@ static int parse(int argc, char **argv, struct wishes *wishes)
         {"schedule", "FILE", "inject the faults in FILE instead of random ones", .text = &wishes->schedule_path},
         {"faults", "LIST",
          "inject only these kinds of faults, such as cut,crash; or none\n" HR_REGION_FAULTS_NAME
-         ": cuts of one link between regions, and long clock steps",
+         ": cuts of one link between regions, and long clock steps\n" HR_TRANSFER_FAULTS_NAME
+         ": faults inside hand-overs, merges and copies",
          .parse = parse_faults, .to = wishes,
          .must = "be none, or faults from headroom-chaos list with commas between them"},
         {"operator", NULL, "add operator actions: those that --faults names, or else all kinds",
@@ -298,7 +306,7 @@ static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
     bool has_traffic = wishes->workload == FITTED || wishes->workload == RECORDED;
     bool needs_regions = has_traffic || wishes->has_region_faults;
     regions += needs_regions && regions == 1; /* global limits are shared only between regions of two nodes */
-    nodes += (wishes->has_operator || needs_regions) && nodes == 1;
+    nodes += (wishes->has_operator || wishes->has_transfer_faults || needs_regions) && nodes == 1;
     uint64_t rps = 50 + hr_rng_below(&rng, 1000);
     uint64_t key_count = (wishes->workload == CUSTOMERS ? customers : keys)[hr_rng_below(&rng, 4)];
     uint64_t flush_ns = flushes_ms[hr_rng_below(&rng, 4)] * (uint64_t)HR_NS_PER_MS;
@@ -321,6 +329,7 @@ static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
         .traffic = has_traffic ? &run->traffic : NULL,
         .has_customers = wishes->workload == CUSTOMERS,
         .has_operator = wishes->has_operator,
+        .has_silent_keys = wishes->has_transfer_faults,
         .has_all_ids = wishes->has_all_ids,
         .has_right_clocks = wishes->clocks == DRAWN ? has_right_clocks : wishes->clocks == RIGHT,
     };
@@ -356,7 +365,8 @@ static bool make_schedule(struct run *run, const struct hr_sim_options *options,
         wish.strikes &= ~(HR_STRIKE_BIT(HR_STRIKE_STEP_WALL) | HR_STRIKE_BIT(HR_STRIKE_DRIFT));
     }
     hr_problem_what(&run->problem, "no memory for a schedule");
-    if (hr_schedule_draw(ret_schedule, &wish) != HR_OK) {
+    if (hr_schedule_draw(ret_schedule, &wish) != HR_OK || hr_transfer_actions_draw(ret_schedule, &wish) != HR_OK ||
+        (run->wishes.has_transfer_faults && hr_transfer_faults_draw(ret_schedule, &wish) != HR_OK)) {
         return false;
     }
     if (run->wishes.has_region_faults) {
@@ -539,7 +549,7 @@ static void print_sum(const struct run *run)
     (void)printf("%" PRIu64 " seeds passed, %" PRIu64 " failed; faults never injected:", run->passed, run->failed);
     bool struck_all = true;
     for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
-        const bool is_unasked = strike == HR_STRIKE_OVERLOAD && (run->wishes.strikes & HR_STRIKE_BIT(strike)) == 0;
+        const bool is_unasked = ((HR_FAULT_MASK | HR_ACTION_MASK | run->wishes.strikes) & HR_STRIKE_BIT(strike)) == 0;
         if (run->strikes[strike] == 0 && !is_unasked && (strike < HR_FAULT_KINDS || run->wishes.has_operator)) {
             (void)printf(" %s", hr_strike_forms[strike].name);
             struck_all = false;

@@ -117,7 +117,11 @@ static void add_late_faults(const struct hr_sim_told *told, struct hr_findings *
         late += told->schedule->all[i].from >= told->options->lasts_ns;
     }
     hr_findings_add_count(findings, late, "faults that were not injected, being after the run's end");
-    hr_findings_add_count(findings, hr_schedule_count_open(told->schedule, told->options->lasts_ns),
+    hr_findings_add_count(findings, told->outcome->untriggered,
+                          "faults that were not injected, since their transfer never came");
+    hr_findings_add_count(findings,
+                          hr_schedule_count_open(told->schedule, told->options->lasts_ns) +
+                              hr_schedule_count_open(&told->outcome->triggered, told->options->lasts_ns),
                           "faults that outlast the run, so that recovery was not checked");
 }
 
@@ -179,6 +183,10 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
     hr_findings_print(&findings, out);
     (void)fputc('\n', out);
     print_strikes(outcome, out);
+    for (uint32_t i = 0; i < outcome->triggered.count; i++) {
+        (void)fputs("triggered", out);
+        hr_striking_print(&outcome->triggered.all[i], options->shape, out);
+    }
     print_counts(outcome, out);
     hr_sim_print_usage(&outcome->usage, out);
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
@@ -252,9 +260,15 @@ static void json_strikes(const struct hr_sim_told *told, FILE *out)
         if (form->unit[0] != '\0') {
             (void)fprintf(out, ",\"number\":%" PRId64 ",\"unit\":\"%s\"", striking->number, form->unit);
         }
+        if (hr_striking_has_trigger(striking)) {
+            (void)fprintf(out, ",\"on\":{\"transfer\":\"%s\",\"message\":%u,\"end\":\"%s\"}",
+                          hr_transfer_names[striking->trigger.transfer], striking->trigger.message,
+                          striking->trigger.strikes_sender ? "sender" : "receiver");
+        }
         (void)fputc('}', out);
     }
-    (void)fputs("]", out);
+    (void)fprintf(out, "],\"triggered\":%u,\"untriggered\":%u", told->outcome->triggered.count,
+                  told->outcome->untriggered);
 }
 
 static void json_timelines(const struct hr_sim_told *told, FILE *out)

@@ -54,6 +54,7 @@ map-older       18 1 3 30 60s
 founds-alone    1 1 3 30 60s --schedule chaos/defects/alone.txt
 serves-alone    1 1 3 30 60s --schedule chaos/defects/alone.txt
 handover-loses  4 1 3 150 90s
+no-custody      1 1 3 600 35s --keys 100000 --limits chaos/defects/custody.yaml --schedule chaos/defects/custody.txt
 copy-dropped    4 1 3 150 90s
 copy-stale      1 1 3 150 70s --keys 30 --flush 100ms --limits $copy.yaml --schedule $copy.txt
 copy-halved     1 1 3 30 45s --workload mixed --keys 1000 --limits $unstored.yaml --schedule chaos/defects/halved.txt

@@ -83,6 +83,12 @@ MODES = (
     Mode("shared", samples("shared"), nodes=(2, 3, 3), rps=(5000,), seconds=(50,), more="--keys 100"),
     Mode("reserved", samples("reserved"), nodes=(3, 3, 3, 4), rps=(300, 1000), seconds=(30, 40),
          faults=("starve", "starve", "starve,crash", "all"), more="--ids --keys 1000"),
+    Mode("transfers", ("--quotas", *samples("custody")), regions=(1, 1, 2), nodes=(2, 3, 3, 3, 4), rps=(50, 100),
+         seconds=(50, 60, 90), faults=("transfers",), more="--keys 1000 --start 2026-01-10T12:00:00Z"),
+    Mode("pools", samples("custody"), nodes=(3, 3, 4), rps=(600,), seconds=(50,), faults=("transfers,small-pools",),
+         more="--keys 100000"),
+    Mode("levels", ("--quotas",), regions=(1, 1, 2), nodes=(2, 3, 3), rps=(50, 100), seconds=(50, 60),
+         faults=("downgrade", "downgrade,transfers"), more="--keys 1000"),
 )
 
 
@@ -111,6 +117,9 @@ class Summary:
         for each in report.get("invariants", ()):
             if each["name"] == "usage-exact":
                 self.counts.update({"figures judged": each["checked"], "figures skipped": each["skipped"]})
+            if each["name"] == "stored-counts-kept":
+                self.counts.update({"stored judged": each["checked"], "stored skipped": each["skipped"]})
+        self.counts.update({key: report.get(key, 0) for key in ("triggered", "untriggered")})
         for limit in report.get("central", {}).get("limits", ()):
             if limit["decided"] > 0 and not limit.get("shadow"):
                 algorithm = limit["algorithm"]
@@ -173,11 +182,11 @@ def report_of(run: Run) -> dict[str, typing.Any]:
 
 def print_summary(summaries: dict[str, Summary]) -> None:
     print(f"{'mode':10} {'runs':>6} {'hours':>7} {'failed':>7} {'admissions judged':>18} {'denials judged':>15} "
-          f"{'figures judged':>15}")
+          f"{'figures judged':>15} {'stored judged':>14}")
     for name, summary in summaries.items():
         print(f"{name:10} {summary.runs:6} {summary.seconds / 3600:7.1f} {summary.failed:7} "
               f"{summary.judged('admissions'):18.1%} {summary.judged('denials'):15.1%} "
-              f"{summary.judged('figures'):15.1%}")
+              f"{summary.judged('figures'):15.1%} {summary.judged('stored'):14.1%}")
 
 
 def gaps_of(summaries: dict[str, Summary], total: Summary, clean: bool) -> list[str]:
@@ -187,6 +196,8 @@ def gaps_of(summaries: dict[str, Summary], total: Summary, clean: bool) -> list[
         spared = sorted(algorithm for algorithm, was in summary.exhausted.items() if not was)
         if spared and summary.runs >= RUNS_TO_EXHAUST:
             gaps.append(f"mode {name} never exhausted {', '.join(spared)}")
+        if summary.counts["untriggered"] > summary.counts["triggered"] and summary.runs >= RUNS_TO_EXHAUST:
+            gaps.append(f"in mode {name}, most faults that waited for a transfer never struck")
     if clean and total.judged("denials") < CLEAN_JUDGED_MIN:
         gaps.append(f"less than {CLEAN_JUDGED_MIN:.0%} of the denials were judged")
     return gaps
@@ -218,6 +229,7 @@ def main() -> int:
             if not report["passed"]:
                 print(f"failed: {shlex.join(run.command)}\n{report['failure']}", flush=True)
     print_summary({**summaries, "all": total})
+    print(f"{total.counts['triggered']} faults struck inside a transfer; {total.counts['untriggered']} never struck")
     gaps = gaps_of(summaries, total, options.clean)
     for gap in gaps:
         print(gap)

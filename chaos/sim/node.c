@@ -77,6 +77,7 @@ static void write_self(const struct hr_sim_node *node, struct hr_member *self)
 {
     const char *name = node->config.name;
     self->weight = 1;
+    self->level = node->config.level;
     self->incarnation = node->boot;
     (void)snprintf(self->name, sizeof(self->name), "%s", name); /* names are short: nothing is cut off */
     (void)snprintf(self->region, sizeof(self->region), "%s", node->config.region);

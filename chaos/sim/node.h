@@ -33,6 +33,7 @@ struct hr_sim_node_config {
     uint32_t region_nodes;                       /* peers in each region */
     uint32_t weights[HR_SIM_REGIONS_MAX];
     uint32_t key_step; /* of rotations of the authentication key; each has three */
+    uint8_t level;     /* of the protocol; 0: that of this build */
     uint64_t seed;
     const struct hr_limit_set *set;
     hr_ns flush_interval_ns;

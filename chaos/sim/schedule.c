@@ -20,6 +20,8 @@ const struct hr_strike_form hr_strike_forms[HR_STRIKE_COUNT] = {
 #undef X
 };
 
+const char *const hr_transfer_names[HR_TRANSFER_COPY + 1] = {"", "handover", "merge", "copy"};
+
 bool hr_strike_find(struct hr_span name, enum hr_sim_fault_kind *ret_strike)
 {
     for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
@@ -78,14 +80,15 @@ uint32_t hr_schedule_count_open(const struct hr_schedule *schedule, hr_ns at)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < schedule->count && schedule->all[i].from < at; i++) {
-        count += schedule->all[i].strike < HR_FAULT_KINDS && schedule->all[i].until >= at;
+        count += schedule->all[i].strike < HR_FAULT_KINDS && schedule->all[i].until >= at &&
+                 !hr_striking_has_trigger(&schedule->all[i]);
     }
     return count;
 }
 
 static bool needs_region(enum hr_sim_fault_kind strike)
 {
-    return strike >= HR_STRIKE_SHORT_MEMORY;
+    return strike >= HR_STRIKE_SHORT_MEMORY && strike <= HR_STRIKE_LOSE_REGION;
 }
 
 void hr_schedule_deinit(struct hr_schedule *schedule)
@@ -461,7 +464,7 @@ static struct hr_striking draw_action(struct hr_rng *rng, const struct hr_schedu
     struct hr_striking action = {.from = from, .number = hr_random_between(rng, 2, WEIGHT_MAX)};
     do { /* the range omits one value for each fault that is not basic, so a new one changes no seed's actions */
         action.strike =
-            (enum hr_sim_fault_kind)hr_random_between(rng, HR_FAULT_KINDS - HR_BASIC_KINDS, HR_STRIKE_COUNT - 1);
+            (enum hr_sim_fault_kind)hr_random_between(rng, HR_FAULT_KINDS - HR_BASIC_KINDS, HR_STRIKE_LOSE_REGION);
     } while ((wish->strikes & HR_ACTION_MASK & HR_STRIKE_BIT(action.strike)) == 0);
     if (action.strike == HR_STRIKE_SHORT_MEMORY) { /* after further faults one node may have to hold all counters */
         action.number = (wish->strikes & HR_FAULT_MASK) == 0 && wish->shape.nodes > 2 ? SHORT_MEMORY_PERCENT : 200;
@@ -546,6 +549,10 @@ void hr_striking_print(const struct hr_striking *striking, struct hr_sim_shape s
     if (form->unit[0] != '\0') {
         (void)fprintf(out, "  %" PRId64, striking->number);
     }
+    if (hr_striking_has_trigger(striking)) {
+        (void)fprintf(out, "  on %s %u %s", hr_transfer_names[striking->trigger.transfer], striking->trigger.message,
+                      striking->trigger.strikes_sender ? "sender" : "receiver");
+    }
     (void)fputc('\n', out);
 }
 
@@ -557,7 +564,8 @@ void hr_schedule_print(const struct hr_schedule *schedule, struct hr_sim_shape s
     }
 }
 
-#define WORDS_MAX 6
+#define TRIGGER_WORDS 4
+#define WORDS_MAX (6 + TRIGGER_WORDS)
 
 static struct hr_span take_line(struct hr_span *text)
 {
@@ -708,6 +716,49 @@ static const char *parse_words(const struct hr_span *words, uint32_t count, stru
     return check_incident(ret_striking, shape);
 }
 
+static bool parse_trigger(const struct hr_span words[TRIGGER_WORDS], struct hr_trigger *ret_trigger)
+{
+    const struct hr_span name = hr_span_equal(words[1], HR_SPAN("hand-over")) ? HR_SPAN("handover") : words[1];
+    const bool is_sender = hr_span_equal(words[3], HR_SPAN("sender"));
+    int64_t message;
+    if (!parse_number(words[2], &message) || message < 1 || message > UINT32_MAX ||
+        (!is_sender && !hr_span_equal(words[3], HR_SPAN("receiver")))) {
+        return false;
+    }
+    for (enum hr_transfer_kind transfer = HR_TRANSFER_HANDOVER; transfer <= HR_TRANSFER_COPY; transfer++) {
+        if (hr_span_equal(name, hr_span_of(hr_transfer_names[transfer]))) {
+            *ret_trigger = (struct hr_trigger){transfer, (uint32_t)message, is_sender};
+            return true;
+        }
+    }
+    return false;
+}
+
+/* As parse_words, for a line that may end with a trigger. It is first read without one: a region may be named `on`. */
+static const char *parse_line(const struct hr_span *words, uint32_t count, struct hr_sim_shape shape,
+                              struct hr_striking *ret_striking, bool *ret_lacks_peer)
+{
+    const char *what = parse_words(words, count, shape, ret_striking, ret_lacks_peer);
+    if (what == NULL || count > WORDS_MAX) {
+        return what;
+    }
+    uint32_t on = 4; /* after the first place */
+    while (on < count && !hr_span_equal(words[on], HR_SPAN("on"))) {
+        on++;
+    }
+    if (on >= count) {
+        return what;
+    }
+    if (count - on != TRIGGER_WORDS || !parse_trigger(words + on, &ret_striking->trigger)) {
+        return "expected on handover|merge|copy N sender|receiver, such as: on merge 1 sender";
+    }
+    const enum hr_sim_fault_kind strike = ret_striking->strike;
+    if (hr_strike_forms[strike].places != 1 || (strike >= HR_BASIC_KINDS && strike != HR_STRIKE_DISK_HANG)) {
+        return "only a fault of one node can wait for a transfer, such as crash, stop, pause or disk-hang";
+    }
+    return parse_words(words, on, shape, ret_striking, ret_lacks_peer);
+}
+
 /* As in a scenario, a fault of the network that names one region is between it and each other region. */
 static enum hr_err add_with_others(struct hr_schedule *schedule, struct hr_striking striking, struct hr_sim_shape shape)
 {
@@ -730,7 +781,7 @@ bool hr_schedule_parse(struct hr_schedule *schedule, struct hr_span text, const 
             continue;
         }
         bool lacks_peer = false;
-        const char *what = parse_words(words, count, shape, &striking, &lacks_peer);
+        const char *what = parse_line(words, count, shape, &striking, &lacks_peer);
         bool is_between_regions = lacks_peer && striking.places[0].kind == HR_SIM_PLACE_REGION;
         enum hr_err err = what != NULL         ? HR_OK
                           : is_between_regions ? add_with_others(schedule, striking, shape)

@@ -5,6 +5,7 @@
  *       12500    30000   cut          eu us
  *       14000    5000    crash        us-2
  *       20000    60000   loss         eu ap     200000
+ *       19000    6000    pause        us        on merge 3 receiver
  *
  * Whatever strikes is undone when its time is over: at every instant the cluster's condition is that of a healthy one,
  * and what the faults of that instant add to it. So any of a schedule's lines may be left out, which is how a failing
@@ -64,7 +65,8 @@
     X(LIMITS_LOWER, "limits-lower", 1, "", "a node is restarted with a tenth of its quotas and strict buckets")
 
 /* The same for what an operator does (sim_operator.c). From RESTART on, actions take rolling restarts; from
- * SHORT_MEMORY on they name a region, and from RESTORE on they need a second one. */
+ * SHORT_MEMORY on they name a region, and from RESTORE on they need a second one. The last two are drawn only on
+ * request (transfer_faults.h), and need neither. */
 #define HR_ACTION_LIST(X)                                                                                       \
     X(LOSE_STORE, "lose-store", 1, "", "the process is killed, and later restarted with an empty store")        \
     X(RELOAD, "reload", 1, "", "a limit that matches no request is added, until a rollback")                    \
@@ -86,7 +88,9 @@
     X(RESTORE, "restore", 1, "", "a region is drained, backed up, wiped and restored")                          \
     X(WEIGHT, "weight", 1, "shares", "all nodes are restarted with this weight for a region, and later with 1") \
     X(RETIRE, "retire", 1, "", "a region is retired and later added again; from 0 ms, it is a new one")         \
-    X(LOSE_REGION, "lose-region", 1, "", "a region is killed for good, and later removed with --lost")
+    X(LOSE_REGION, "lose-region", 1, "", "a region is killed for good, and later removed with --lost")          \
+    X(SMALL_POOLS, "small-pools", 1, "%", "nodes are restarted with room for this part of the counters in use") \
+    X(DOWNGRADE, "downgrade", 1, "", "nodes are restarted at protocol level 6; from 0 ms, they begin at it")
 
 enum hr_sim_fault_kind {
 #define X(strike, name, places, unit, text) HR_STRIKE_##strike,
@@ -103,7 +107,8 @@ enum hr_sim_fault_kind {
 #define HR_FAULT_MASK (HR_STRIKE_BIT(HR_STRIKE_OVERLOAD) - 1)
 #define HR_BASIC_MASK (HR_STRIKE_BIT(HR_BASIC_KINDS) - 1)
 #define HR_INCIDENT_MASK ((HR_STRIKE_BIT(HR_STRIKE_STARVE) - 1) & ~HR_BASIC_MASK)
-#define HR_ACTION_MASK (HR_STRIKE_BIT(HR_STRIKE_COUNT) - HR_STRIKE_BIT(HR_FAULT_KINDS))
+#define HR_ACTION_MASK (HR_STRIKE_BIT(HR_STRIKE_SMALL_POOLS) - HR_STRIKE_BIT(HR_FAULT_KINDS))
+#define HR_ANY_ACTION_MASK (HR_STRIKE_BIT(HR_STRIKE_COUNT) - HR_STRIKE_BIT(HR_FAULT_KINDS))
 
 static inline bool hr_strike_is_wrong_limits(enum hr_sim_fault_kind strike)
 {
@@ -134,12 +139,32 @@ struct hr_strike_form {
 };
 extern const struct hr_strike_form hr_strike_forms[HR_STRIKE_COUNT];
 
+enum hr_transfer_kind { HR_TRANSFER_NONE, HR_TRANSFER_HANDOVER, HR_TRANSFER_MERGE, HR_TRANSFER_COPY };
+extern const char *const hr_transfer_names[HR_TRANSFER_COPY + 1];
+
+#define HR_TRIGGER_WAITS_NS (6 * HR_NS_PER_S)
+
+/* A fault with a trigger waits from its time on, for HR_TRIGGER_WAITS_NS at most. It counts the messages of such
+ * transfers whose sender, or receiver, is in its place. When the awaited one arrives, it strikes that node for its
+ * whole length. */
+struct hr_trigger {
+    enum hr_transfer_kind transfer; /* NONE: the fault has no trigger */
+    uint32_t message;               /* from 1 */
+    bool strikes_sender;
+};
+
 struct hr_striking {
     hr_ns from, until; /* since the run began */
     enum hr_sim_fault_kind strike;
     struct hr_sim_place places[2];
     int64_t number;
+    struct hr_trigger trigger;
 };
+
+static inline bool hr_striking_has_trigger(const struct hr_striking *striking)
+{
+    return striking->trigger.transfer != HR_TRANSFER_NONE;
+}
 
 /* When a node returns from a `reboot`, `power-loss`, `lose-majority` or `wipe-majority`. The seed orders the nodes of a
  * region. The result is `from` for a node that is spared, and for every other kind. */

@@ -35,7 +35,8 @@ static struct hr_sim_phases phases_of(const struct hr_schedule *schedule)
     struct hr_sim_phases phases = {INT64_MAX, schedule->count > 0 ? 0 : INT64_MAX};
     for (uint32_t i = 0; i < schedule->count; i++) {
         phases.faults_from = hr_min(schedule->all[i].from, phases.faults_from);
-        phases.healed_from = hr_max(schedule->all[i].until, phases.healed_from);
+        const hr_ns waits_ns = hr_striking_has_trigger(&schedule->all[i]) ? HR_TRIGGER_WAITS_NS : 0;
+        phases.healed_from = hr_max(schedule->all[i].until + waits_ns, phases.healed_from);
     }
     return phases;
 }
@@ -416,6 +417,7 @@ static void deliver(struct hr_sim *sim, const struct hr_sim_packet *packet)
     if (!hr_sim_node_is_up(&member->node) || (member->stop == HR_SIM_SAVING && packet->channel == HR_CHANNEL_PEER)) {
         return; /* a node that saves reads only gossip */
     }
+    hr_sim_watch_transfers(sim, packet);
     if (member->is_paused) {
         hr_sim_hold_packet(sim, packet);
         return;
@@ -581,6 +583,9 @@ static enum hr_err init(struct hr_sim *sim, struct hr_problem *problem)
         err = hr_sim_ledger_init(sim);
     }
     if (err == HR_OK) {
+        err = hr_sim_stored_init(sim);
+    }
+    if (err == HR_OK) {
         err = hr_sim_clients_init(sim);
     }
     if (err == HR_OK && options->traffic != NULL) {
@@ -610,6 +615,7 @@ static void deinit(struct hr_sim *sim)
     }
     hr_sim_clients_deinit(sim);
     free(sim->overrides);
+    hr_stored_free(sim->stored.checker);
     hr_exhausted_free(sim->exhausted);
     hr_player_deinit(&sim->load.player);
     hr_sim_adjustments_deinit(sim);
@@ -643,6 +649,7 @@ static void on_audit(struct hr_sim *sim, uint32_t node, enum hr_check check)
 static void on_watch(struct hr_sim *sim)
 {
     hr_sim_watch_asks(sim);
+    hr_sim_stored_watch(sim);
     hr_sim_ledger_watch(sim);
     for (uint32_t i = 0; i < sim->node_count; i++) {
         const struct hr_sim_member *member = &sim->members[i];
@@ -867,7 +874,7 @@ static void finish(struct hr_sim *sim, bool stops_early)
     }
 }
 
-static bool run_expanded(const struct hr_sim_options *options, const struct hr_schedule *schedule, bool stops_early,
+static bool run_expanded(const struct hr_sim_options *options, struct hr_schedule *schedule, bool stops_early,
                          struct hr_sim_outcome *ret_outcome, struct hr_problem *ret_problem)
 {
     *ret_outcome = (struct hr_sim_outcome){.first = HR_CHECK_COUNT};
@@ -923,6 +930,7 @@ bool hr_sim_run(const struct hr_sim_options *options, const struct hr_schedule *
 void hr_sim_outcome_deinit(struct hr_sim_outcome *outcome)
 {
     hr_comparisons_deinit(&outcome->central);
+    hr_schedule_deinit(&outcome->triggered);
     free(outcome->timelines);
     outcome->timelines = NULL;
 }

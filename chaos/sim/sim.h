@@ -43,6 +43,7 @@ struct hr_sim_options {
     const struct hr_limits_file *limits; /* borrowed */
     const struct hr_traffic *traffic;    /* borrowed; if not NULL, it replaces rps, keys and has_customers */
     bool has_customers;                  /* the customer workload; `keys` is the number of customers */
+    bool has_silent_keys;                /* half of the counters get requests only while the cluster is calm */
     bool has_right_clocks;               /* at the start; else they are seconds apart */
     bool has_operator;                   /* required by a schedule with operator actions; needs two nodes in a region */
 };
@@ -113,6 +114,8 @@ struct hr_sim_outcome {
     struct hr_sim_net_counts net;
     struct hr_sim_traffic busiest;     /* the greatest of each number among the nodes */
     uint64_t strikes[HR_STRIKE_COUNT]; /* how often each kind struck */
+    struct hr_schedule triggered;      /* when and where the faults with a trigger struck */
+    uint32_t untriggered;              /* those that never did */
     struct hr_histogram latency[HR_PHASE_COUNT];
     struct hr_comparisons central; /* its phases follow the schedule, as do those of `latency` */
     uint32_t domains;

@@ -90,10 +90,12 @@ void hr_sim_audit_ledger(struct hr_sim *sim, uint32_t shape)
             hr_sim_put(sim, sim->at + HR_NS_PER_S, HR_SIM_LEDGER, 0, 0);
         } else {
             hr_checker_skip(sim->checker, HR_CHECK_USAGE);
+            hr_checker_skip(sim->checker, HR_CHECK_STORED);
             sim->ends_at = sim->at;
         }
         return;
     }
+    sim->stored.is_at_rest = true;
     for (uint32_t count = 0; count < SHAPES_AT_ONCE && shape < sim->universe->shape_count; shape++) {
         count += audit_shape(sim, shape);
     }
@@ -175,6 +177,7 @@ void hr_sim_judge_usage(struct hr_sim *sim, const struct hr_sim_query *ask, cons
         *billed_in |= (uint8_t)(1U << query.region);
         if (result != NULL && read_usage(*result, limit->name, &usage)) {
             judge_row(sim, &query, &query.shape->touches[i], &usage);
+            hr_stored_judge_usage(sim->stored.checker, &query, &query.shape->touches[i], usage.used);
             hr_sim_reserved_usage(sim, &query, &query.shape->touches[i], usage.used);
         } else {
             hr_checker_note(sim->checker, HR_CHECK_HEALS, false, sim->at, "%s cannot tell the usage of %.*s",

@@ -49,8 +49,8 @@ void hr_sim_balance_watch(struct hr_sim *sim)
 {
     for (uint32_t i = 0; i < sim->active_count && sim->balance != NULL; i++) {
         const struct hr_striking *fault = &sim->schedule->all[sim->active[i]];
-        if (hr_strike_is_procedure(fault->strike) || fault->strike == HR_STRIKE_TWICE ||
-            fault->strike == HR_STRIKE_DRIFT) {
+        if ((hr_strike_is_procedure(fault->strike) && fault->strike != HR_STRIKE_SMALL_POOLS) ||
+            fault->strike == HR_STRIKE_TWICE || fault->strike == HR_STRIKE_DRIFT) {
             continue;
         }
         if (is_between_regions(sim, fault)) {

@@ -78,7 +78,7 @@ struct hr_bounds_query hr_sim_query_of(const struct hr_sim *sim, const struct hr
         .max_wait_ms = ask->max_wait_ms,
         .age_ns = ask->charged_at != 0 ? (ask->sent_at - ask->charged_at) / HR_NS_PER_MS * HR_NS_PER_MS : 0,
     };
-    query.has_other_limits = hr_sim_had_wrong_file(sim, &query);
+    query.has_other_limits = hr_sim_had_wrong_file(sim, &query) || hr_sim_had_small_pools(sim, &query);
     query.is_misconfigured = query.has_other_limits && !sim->options->has_operator;
     return query;
 }
@@ -840,6 +840,9 @@ void hr_sim_arrive(struct hr_sim *sim, uint32_t region, uint32_t shape)
     __builtin_prefetch(sim->universe->shapes[shape].params.at);
     __builtin_prefetch(sim->universe->shapes[shape].touches);
     plan_arrival(sim, region);
+    if (hr_sim_is_silent(sim, &sim->universe->shapes[shape])) {
+        return;
+    }
     /* Clients that route and always send an id stand for Headroom's own, which also remember denials. */
     if (sim->options->has_all_ids && sim->options->route_percent > 0 &&
         hr_denials_repeat(sim->routes.denials, hr_sim_serving_region(sim, region), shape, sim->at)) {

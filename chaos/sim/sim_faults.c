@@ -67,6 +67,10 @@ enum hr_err hr_sim_faults_init(struct hr_sim *sim)
         }
     }
     for (uint32_t i = 0; i < sim->schedule->count; i++) {
+        if (hr_striking_has_trigger(&sim->schedule->all[i])) {
+            sim->outcome->untriggered++;
+            continue;
+        }
         hr_sim_put(sim, sim->schedule->all[i].from, HR_SIM_BEGIN, 0, i);
         hr_sim_put(sim, sim->schedule->all[i].until, HR_SIM_END, 0, i);
         plan_returns(sim, &sim->schedule->all[i]);

@@ -19,7 +19,7 @@
 static bool may_lack(void *user, const struct hr_bounds_query *query, const struct hr_limit *limit)
 {
     const struct hr_sim *sim = user;
-    bool may = false;
+    bool may = hr_sim_had_small_pools(sim, query);
     for (enum hr_edit edit = HR_EDIT_DROP; edit < HR_EDIT_COUNT && sim->ops != NULL; edit++) {
         may |= hr_edit_changes(edit, limit) && hr_sim_had_edit(sim, query->region, edit, query->sent);
     }
@@ -304,7 +304,8 @@ static bool holds_messages(enum hr_sim_fault_kind strike)
 /* The ledger learns of lost and restored stores from its marks. */
 static bool causes_loss(enum hr_sim_fault_kind strike)
 {
-    return strike == HR_STRIKE_SHORT_MEMORY || strike == HR_STRIKE_RETIRE || strike == HR_STRIKE_LOSE_REGION;
+    return strike == HR_STRIKE_SHORT_MEMORY || strike == HR_STRIKE_SMALL_POOLS || strike == HR_STRIKE_RETIRE ||
+           strike == HR_STRIKE_LOSE_REGION;
 }
 
 /* True if this node may give up an absent one before the next look. */
@@ -507,6 +508,7 @@ struct hr_ledger_finding hr_sim_ledger_note(struct hr_sim *sim, enum hr_loose_ev
     }
     all->may_overflow = own->may_overflow;
     update(sim, query->region);
+    hr_sim_stored_note(sim, event, query);
     return hr_ledger_note(sim->ledger.book, event, query, &sim->told);
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/feature_level.h"
 #include "base/minmax.h"
 #include "chaos/sim/sim_state.h"
 
@@ -13,6 +14,8 @@
 #define DRAINED_NS (12 * HR_NS_PER_S)    /* a region that is retired has had no traffic for this long when it stops */
 #define COUNTERS_MIN 256U                /* of a worker; fewer are spread too unevenly */
 #define PATIENCE_NS (40 * HR_NS_PER_S)   /* for one step, where nothing else is wrong */
+#define MERGED_NS (5 * HR_NS_PER_S)      /* after the last small pool is gone, all counters are with their owners */
+#define OLD_LEVEL (HR_LEVEL_CUSTODY - 1)
 
 #define EVERYWHERE ((struct hr_sim_place){HR_SIM_PLACE_ALL, 0})
 
@@ -35,6 +38,7 @@ struct region {
     bool runs, has_traffic;
     bool is_lost, is_declared_lost;
     hr_ns drained_at;
+    hr_ns lacks_room_until;           /* under `small-pools` */
     hr_ns had_edit_at[HR_EDIT_COUNT]; /* when a node last replaced that file; INT64_MIN: never */
 };
 
@@ -43,6 +47,7 @@ struct hr_sim_operator {
     uint32_t weights[HR_SIM_REGIONS_MAX]; /* of the node files that are being rolled out */
     uint32_t key_step, last_key_step;     /* likewise; and where the rotations end */
     uint32_t counters_max;                /* unless memory is short */
+    uint32_t counters_used;               /* when the latest `small-pools` began */
     struct hr_sim_backup backup;
     bool needs_adoption;
     bool has_open_change; /* of weights or limits: not all regions have adopted it */
@@ -103,13 +108,27 @@ static uint32_t wanted_weight(const struct hr_sim *sim, uint32_t region)
 
 static uint32_t wanted_counters(const struct hr_sim *sim, uint32_t node)
 {
-    const struct hr_striking *action = find_action(sim, HR_STRIKE_SHORT_MEMORY, node);
+    const struct hr_striking *action = find_action(sim, HR_STRIKE_SMALL_POOLS, node);
+    if (action != NULL) {
+        return hr_max((uint32_t)(sim->ops->counters_used * action->number / 100), COUNTERS_MIN * sim->options->workers);
+    }
+    action = find_action(sim, HR_STRIKE_SHORT_MEMORY, node);
     return action == NULL ? sim->ops->counters_max
                           : hr_max((uint32_t)(sim->universe->counter_count * action->number / 100),
                                    COUNTERS_MIN * sim->options->workers);
 }
 
+static uint8_t wanted_level(const struct hr_sim *sim, uint32_t node)
+{
+    return find_action(sim, HR_STRIKE_DOWNGRADE, node) != NULL ? OLD_LEVEL : 0;
+}
+
 /* --- what the rest of the simulator asks --- */
+
+bool hr_sim_had_small_pools(const struct hr_sim *sim, const struct hr_bounds_query *query)
+{
+    return sim->ops != NULL && query->sent < sim->ops->regions[query->region].lacks_room_until;
+}
 
 bool hr_sim_region_runs(const struct hr_sim *sim, uint32_t region)
 {
@@ -315,6 +334,7 @@ static void start_nodes(struct hr_sim *sim, struct hr_sim_place place)
         memcpy(member->node.config.weights, sim->ops->weights, sizeof(sim->ops->weights));
         member->node.config.key_step = sim->ops->key_step;
         member->node.config.counters_max = wanted_counters(sim, i);
+        member->node.config.level = wanted_level(sim, i);
         member->is_isolated = find_action(sim, HR_STRIKE_LATE_SEEDS, i) != NULL;
         member->is_held = member->needs_wipe = member->needs_restart = false;
     }
@@ -329,6 +349,7 @@ static bool restart_one(struct hr_sim *sim)
         const struct hr_sim_file file = wanted_file(sim, i);
         bool has_old_files = (file.needs_restart && file.edit != member->file.edit) ||
                              member->node.config.key_step != sim->ops->key_step ||
+                             member->node.config.level != wanted_level(sim, i) ||
                              member->node.config.counters_max != wanted_counters(sim, i) ||
                              memcmp(member->node.config.weights, sim->ops->weights, sizeof(sim->ops->weights)) != 0;
         if (!member->is_held && (member->needs_restart || has_old_files)) {
@@ -796,10 +817,43 @@ static void watch_loans(struct hr_sim *sim)
     }
 }
 
+/* A region lacks room from the start of `small-pools` until its last node has its usual pool again. */
+static void watch_pools(struct hr_sim *sim)
+{
+    for (uint32_t i = 0; i < sim->node_count; i++) {
+        const struct hr_sim_member *member = &sim->members[i];
+        hr_ns *until = &sim->ops->regions[member->region].lacks_room_until;
+        const bool is_back = member->node.config.counters_max == sim->ops->counters_max && !has_faults(sim);
+        if (find_action(sim, HR_STRIKE_SMALL_POOLS, i) != NULL || (sim->at < *until && !is_back)) {
+            *until = sim->at + MERGED_NS;
+        }
+    }
+}
+
+static void count_used_counters(struct hr_sim *sim)
+{
+    const struct hr_key_space *space = sim->universe;
+    bool *is_used = calloc(space->counter_count + 1, sizeof(*is_used));
+    if (is_used == NULL) {
+        sim->err = HR_E_MEMORY;
+        return;
+    }
+    sim->ops->counters_used = 0;
+    for (uint32_t i = 0; i < space->shape_count; i++) {
+        for (uint32_t k = 0; k < space->shapes[i].touch_count && sim->ledger.was_asked[i]; k++) {
+            const uint32_t counter = space->shapes[i].touches[k].counter;
+            sim->ops->counters_used += !is_used[counter];
+            is_used[counter] = true;
+        }
+    }
+    free(is_used);
+}
+
 void hr_sim_operator_turn(struct hr_sim *sim)
 {
     hr_sim_check_sides(sim);
     end_isolation(sim);
+    watch_pools(sim);
     watch_nodes(sim);
     bool has_reloaded = reload_one(sim) || overrule_one(sim);
     forget_deleted(sim);
@@ -829,6 +883,9 @@ void hr_sim_operator_begin(struct hr_sim *sim, const struct hr_striking *action)
             hr_sim_limits_reload(sim, member, HR_EDIT_RESHARD);
         }
     }
+    if (strike == HR_STRIKE_SMALL_POOLS) {
+        count_used_counters(sim);
+    }
     sim->ops->last_key_step += strike == HR_STRIKE_ROTATE_KEY ? 3 : 0;
     if (strike == HR_STRIKE_RESTORE && sim->ops->regions[action->places[0].index].restore == NO_RESTORE) {
         sim->ops->regions[action->places[0].index].restore = DRAIN;
@@ -854,6 +911,18 @@ static void leave_out_new_regions(struct hr_sim *sim)
     }
 }
 
+static void set_first_levels(struct hr_sim *sim)
+{
+    for (uint32_t i = 0; i < sim->schedule->count && sim->schedule->all[i].from == 0; i++) {
+        const struct hr_striking *action = &sim->schedule->all[i];
+        for (uint32_t node = 0; node < sim->node_count && action->strike == HR_STRIKE_DOWNGRADE; node++) {
+            if (hr_sim_place_holds(action->places[0], sim->options->shape, node)) {
+                sim->members[node].node.config.level = OLD_LEVEL;
+            }
+        }
+    }
+}
+
 enum hr_err hr_sim_operator_init(struct hr_sim *sim)
 {
     struct hr_sim_operator *ops = sim->ops = calloc(1, sizeof(*ops));
@@ -873,6 +942,7 @@ enum hr_err hr_sim_operator_init(struct hr_sim *sim)
     }
     ops->counters_max = sim->members[0].node.config.counters_max;
     leave_out_new_regions(sim);
+    set_first_levels(sim);
     hr_sim_put(sim, TURN_NS, HR_SIM_OPERATOR, 0, 0);
     return sim->options->has_operator ? hr_sim_balance_init(sim) : HR_OK;
 }

@@ -11,6 +11,7 @@
 #include "chaos/check/loose.h"
 #include "chaos/check/policy.h"
 #include "chaos/check/reserved.h"
+#include "chaos/check/stored.h"
 #include "chaos/sim/idle.h"
 #include "chaos/sim/limit_edits.h"
 #include "chaos/sim/load.h"
@@ -262,6 +263,12 @@ struct hr_sim_ledger {
     bool *is_audited;   /* of each counter */
 };
 
+struct hr_sim_stored {
+    struct hr_stored_checker *checker;
+    hr_ns round_from;
+    bool is_at_rest; /* the audit after the run has begun */
+};
+
 struct hr_sim_backup {
     enum hr_backup_op op;
     uint64_t id; /* of the last request */
@@ -279,7 +286,7 @@ struct hr_sim_signals {
 
 struct hr_sim {
     const struct hr_sim_options *options;
-    const struct hr_schedule *schedule;
+    struct hr_schedule *schedule;         /* the run's own copy, which sim_triggers.c changes */
     hr_ns crashed_at[HR_SIM_REGIONS_MAX]; /* the last crash of a node of each region */
     struct hr_sim_phases phases;
     hr_ns at, ends_at; /* the latter is after `lasts_ns` while the ledger is audited */
@@ -290,6 +297,7 @@ struct hr_sim {
     struct hr_sim_loose loose;
     struct hr_sim_ledger ledger;
     struct hr_sim_steps steps;
+    struct hr_sim_stored stored;
     struct hr_sim_operator *ops;                  /* NULL: the run has no operator */
     struct hr_balance *balance;                   /* NULL: likewise, or a fault may have lost counts */
     struct hr_id128 *quota_ids;                   /* of each counter, if it is a strict quota's; NULL: not known yet */
@@ -429,6 +437,7 @@ bool hr_sim_starts_resharded(const struct hr_sim *sim, const struct hr_sim_membe
 /* These also work without an operator. */
 bool hr_sim_is_restoring(const struct hr_sim *sim, uint32_t region);      /* from its backup until that is merged */
 bool hr_sim_operator_disturbs(const struct hr_sim *sim, uint32_t region); /* a node is stopped, or not ready yet */
+bool hr_sim_had_small_pools(const struct hr_sim *sim, const struct hr_bounds_query *query);
 bool hr_sim_region_runs(const struct hr_sim *sim, uint32_t region);
 uint32_t hr_sim_serving_region(const struct hr_sim *sim, uint32_t region); /* where its clients' requests go */
 bool hr_sim_had_wrong_file(const struct hr_sim *sim, const struct hr_bounds_query *query); /* for a limit of it */
@@ -525,6 +534,15 @@ hr_ns hr_sim_clock_error(const struct hr_sim *sim, uint32_t region); /* of its t
 void hr_sim_reserved_admit(struct hr_sim *sim, const struct hr_bounds_query *query);
 void hr_sim_reserved_usage(struct hr_sim *sim, const struct hr_bounds_query *query, const struct hr_sim_touch *touch,
                            uint64_t used);
+
+/* sim_stored.c */
+HR_MUST enum hr_err hr_sim_stored_init(struct hr_sim *sim);
+void hr_sim_stored_watch(struct hr_sim *sim);
+void hr_sim_stored_note(struct hr_sim *sim, enum hr_loose_event event, const struct hr_bounds_query *query);
+bool hr_sim_is_silent(const struct hr_sim *sim, const struct hr_shape *shape); /* its client does not ask now */
+
+/* sim_triggers.c: for each packet that reaches a running node */
+void hr_sim_watch_transfers(struct hr_sim *sim, const struct hr_sim_packet *packet);
 
 /* sim_signals.c */
 void hr_sim_drive_signals(struct hr_sim *sim, bool is_mid_round);
