@@ -31,6 +31,8 @@ static void check_printed(const struct hr_schedule *schedule)
         const struct hr_striking *a = &schedule->all[i], *b = &again.all[i];
         require(a->from >= (i > 0 ? a[-1].from : 0) && a->until >= a->from);
         require(a->from == b->from && a->until == b->until && a->strike == b->strike && a->number == b->number);
+        require(a->trigger.transfer == b->trigger.transfer && a->trigger.message == b->trigger.message &&
+                a->trigger.strikes_sender == b->trigger.strikes_sender);
         for (uint32_t k = 0; k < 2; k++) {
             require(a->places[k].kind == b->places[k].kind && a->places[k].index == b->places[k].index);
         }

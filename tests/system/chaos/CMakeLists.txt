@@ -1,7 +1,7 @@
 # headroom-chaos from outside, mostly with real processes under faults.
 headroom_divide(masked Released)
 headroom_divide(own_limits Real manual=Docs.test_the_manual readme=Docs.test_the_man_page_and_the_readme)
-headroom_scripts(chaos chaos slow EXCEPT report usage)
+headroom_scripts(chaos chaos slow EXCEPT report transfers usage)
 set_tests_properties(chaos/flood chaos/masked_released PROPERTIES FIXTURES_REQUIRED released_0.3.0)
 
 # The simulator's report, in a browser where there is one.
@@ -10,6 +10,9 @@ headroom_test(chaos/report test_report.py $<TARGET_FILE:headroom-chaos> "${CMAKE
 
 # Usage, lists and sums; no process but its own.
 headroom_test(chaos/usage test_usage.py "${PROJECT_BINARY_DIR}")
+
+# Stored counts in the simulator, under faults inside transfers.
+headroom_test(chaos/transfers test_transfers.py "${PROJECT_BINARY_DIR}" LABELS sim)
 
 # Many customers against a central limiter, a starved region, masked faults and a flood, at full length.
 foreach(scenario customers customers-strict customers-crash starvation dead-link clock-skew flood)
