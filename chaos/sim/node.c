@@ -51,7 +51,7 @@ static uint32_t count_regions(const struct hr_sim_node *node)
 static struct hr_shard_config shard_config(const struct hr_sim_node *node)
 {
     return (struct hr_shard_config){
-        .sizes = {.counters_max = node->config.counters_max,
+        .sizes = {.counters_max = node->counters_max,
                   .leases_max = LEASES_MAX,
                   .log_blocks_max = LOG_BLOCKS_MAX,
                   .reserves_max = RESERVES_MAX,
@@ -258,7 +258,7 @@ static enum hr_err restore(struct hr_sim_node *node, const struct hr_sim_disk *d
         err = hr_disk_contents_load(&disk->platter, kinds[i].kind, kinds[i].visit, &restoring, &loaded);
     }
     hr_core_end_restore(node->core, false, now);
-    return err;
+    return err == HR_OK && hr_core_would_lose_counters(node->core) ? HR_E_FULL : err;
 }
 
 static enum hr_err save_counters(struct hr_shard *shard, struct hr_sim_disk *disk, struct hr_now now)
@@ -332,11 +332,9 @@ static enum hr_err make_core(struct hr_sim_node *node, uint32_t number, const st
     return node->cores[number] == NULL ? HR_E_MEMORY : hr_core_load(node->cores[number], node->config.set, now);
 }
 
-enum hr_err hr_sim_node_start(struct hr_sim_node *node, struct hr_sim_disk *disk, struct hr_now now)
+static enum hr_err start(struct hr_sim_node *node, struct hr_sim_disk *disk, struct hr_now now)
 {
     address seeds[SEEDS_MAX];
-    node->boots++;
-    node->boot = next_boot(node->boot, now.wall);
     const struct hr_core_config config = core_config(node, seeds);
     enum hr_err err = make_rings(node) ? HR_OK : HR_E_MEMORY;
     for (uint32_t i = 0; i < node->config.workers && err == HR_OK; i++) {
@@ -353,6 +351,21 @@ enum hr_err hr_sim_node_start(struct hr_sim_node *node, struct hr_sim_disk *disk
     }
     if (err != HR_OK) {
         hr_sim_node_stop(node);
+    }
+    return err;
+}
+
+/* If the node refuses a smaller pool, it is started with its earlier one, as its error says. */
+enum hr_err hr_sim_node_start(struct hr_sim_node *node, struct hr_sim_disk *disk, struct hr_now now)
+{
+    node->boots++;
+    node->boot = next_boot(node->boot, now.wall);
+    node->counters_max = node->config.counters_max;
+    node->largest_counters_max = hr_max(node->largest_counters_max, node->counters_max);
+    enum hr_err err = start(node, disk, now);
+    if (err == HR_E_FULL) {
+        node->counters_max = node->largest_counters_max;
+        err = start(node, disk, now);
     }
     return err;
 }

@@ -61,6 +61,7 @@ struct hr_sim_node {
     uint32_t found[HR_SIM_FOUND];                        /* which peers members are, by their number */
     uint64_t fast_path_count;                            /* checks answered by the fast path, over all restarts */
     struct hr_grantor_counts hot;                        /* of earlier boots */
+    uint32_t counters_max, largest_counters_max;         /* of this boot, and of any */
     uint64_t boots;                                      /* so far */
     uint64_t
         boot; /* the number of this one (gossip/message/generation.h); its disk has it before anybody hears of it */

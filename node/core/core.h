@@ -199,6 +199,10 @@ void hr_core_run_saved(struct hr_core *core, bool is_stored, hr_ns now);
  * not be marked. */
 bool hr_core_would_hide_crash(const struct hr_core *first);
 
+/* True if the records that were restored did not fit because memory.counters was lowered, and the region may have them
+ * nowhere else. The node must not start then. */
+bool hr_core_would_lose_counters(const struct hr_core *first);
+
 /* True once other nodes have told of a run of this node that its store has missed. Its region's usage is marked. */
 bool hr_core_has_outdated_store(const struct hr_core *first);
 

@@ -5,8 +5,8 @@
  * counters overwrite the copies, so the record never makes this node the holder of counters that the store does not
  * have yet.
  *
- * Custody: version 1, cluster id 8, version 8 of the map, and what recovery_record.c writes. It has a kind of its own,
- * which earlier releases ignore.
+ * Custody: version 1, cluster id 8, version 8 of the map, the room for counters 8, and what recovery_record.c writes.
+ * It has a kind of its own, which earlier releases ignore.
  *
  * Succession, for each half of the partitions, and only with shared strict caps: version 1, cluster id 8, version 8 of
  * the map, then for each partition its predecessors 4 and 4, own_since 4, own_name 4 and is_pinned 1.
@@ -18,13 +18,14 @@
 #include "base/assert.h"
 #include "base/le.h"
 #include "base/minmax.h"
+#include "limiter/memory/accounts.h"
 #include "region/ownership/ownership_state.h"
 
 #define RECORD_VERSION 1
 #define HALF (HR_PARTITIONS / 2)
 #define HEAD_BYTES 17
 #define SUCCESSION_BYTES (HEAD_BYTES + 17 * HALF)
-#define CUSTODY_BYTES (HEAD_BYTES + HR_RECOVERY_RECORD_BYTES)
+#define CUSTODY_BYTES (HEAD_BYTES + 8 + HR_RECOVERY_RECORD_BYTES)
 
 static_assert(SUCCESSION_BYTES <= HR_OWNERSHIP_RECORD_BYTES_MAX, "a half fits into a record");
 static_assert(CUSTODY_BYTES <= HR_OWNERSHIP_RECORD_BYTES_MAX, "custody fits into a record");
@@ -99,9 +100,15 @@ static struct hr_le_writer begin_record(struct hr_ownership *ownership)
     return writer;
 }
 
+static uint64_t room_for_counters(const struct hr_holdings *holdings)
+{
+    return (uint64_t)hr_limiter_pool_use(holdings->limiters[0], HR_POOL_COUNTERS).max * holdings->worker_count;
+}
+
 static void put_custody(struct hr_ownership *ownership, struct hr_store_batch *batch)
 {
     struct hr_le_writer writer = begin_record(ownership);
+    hr_le_write_u64(&writer, room_for_counters(&ownership->holdings));
     hr_recovery_write(&ownership->handover.recovery, &writer);
     put(batch, &custody_key, ownership->record, writer.used);
 }
@@ -222,6 +229,7 @@ static enum hr_err restore_custody(struct hr_ownership *ownership, struct hr_spa
         return HR_E_CORRUPT;
     }
     if (read_map_version(&ownership->view, &reader)) {
+        ownership->has_less_room = hr_le_read_u64(&reader) > room_for_counters(&ownership->holdings);
         hr_recovery_read(&ownership->handover.recovery, &reader);
     }
     return HR_OK;
@@ -309,6 +317,15 @@ enum hr_err hr_ownership_restore(struct hr_ownership *ownership, const struct hr
     hr_grants_renew(&ownership->grants);
     hr_ownership_set_deadline(ownership);
     return err;
+}
+
+bool hr_ownership_needs_former_room(const struct hr_ownership *ownership)
+{
+    bool needs = false;
+    for (uint32_t p = 0; p < HR_PARTITIONS && ownership->has_less_room; p++) {
+        needs |= hr_ownership_may_hold(ownership, p);
+    }
+    return needs;
 }
 
 void hr_ownership_saved(struct hr_ownership *ownership, uint64_t mark, bool is_stored, hr_ns now)

@@ -314,6 +314,17 @@ static void delete_damaged(struct hr_restore *restore)
     }
 }
 
+static bool check_room(const struct hr_restore *restore, struct hr_problem *problem)
+{
+    if (!hr_core_would_lose_counters(restore->control->cores[0])) {
+        return true;
+    }
+    hr_problem_what(problem, "memory.counters is too low for stored counters that no other node has taken; "
+                             "start with the earlier value");
+    hr_problem_where(problem, "%s", restore->data);
+    return false;
+}
+
 bool hr_restore_load(struct hr_restore *restore, struct hr_problem *ret_problem)
 {
     struct hr_control *control = restore->control;
@@ -341,7 +352,8 @@ bool hr_restore_load(struct hr_restore *restore, struct hr_problem *ret_problem)
            load_kind(restore, HR_RECORD_REPLY, visit_replies, "reply", ret_problem) &&
            load_kind(restore, HR_RECORD_OWNERSHIP, visit_ownership, "partition", ret_problem) &&
            load_kind(restore, HR_RECORD_CUSTODY, visit_ownership, "custody", ret_problem) &&
-           load_kind(restore, HR_RECORD_CAP, visit_cap, "cap", ret_problem) && check_other_kinds(restore, ret_problem);
+           load_kind(restore, HR_RECORD_CAP, visit_cap, "cap", ret_problem) &&
+           check_other_kinds(restore, ret_problem) && check_room(restore, ret_problem);
 }
 
 bool hr_restore_finish(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret,
