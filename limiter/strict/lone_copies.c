@@ -8,6 +8,8 @@
 /* A standby may pass its copy on to another node, which opens the failover when that has arrived. */
 #define MOVE_S_MAX 300
 
+#define IDS_PER_PARTITION (UINT64_MAX / HR_ESTIMATE_PARTITIONS + 1)
+
 bool hr_lone_is_in_use(const struct hr_limiter *limiter)
 {
     for (uint32_t i = 0; i < limiter->versions.limit_count; i++) {
@@ -69,7 +71,7 @@ static int64_t uncopied_at(const struct hr_estimates *estimates, struct hr_id128
     if (estimates->marks == NULL) {
         return 0;
     }
-    const uint32_t partition = (uint32_t)(counter.hi / (UINT64_MAX / HR_ESTIMATE_PARTITIONS + 1));
+    const uint32_t partition = (uint32_t)(counter.hi / IDS_PER_PARTITION);
     const uint64_t mark = hr_marks_get(estimates->marks, mark_key(estimates, partition));
     if (mark == 0 || (mark & 1) != 0) {
         return 0;
@@ -105,6 +107,16 @@ bool hr_lone_is_uncopied(const struct hr_limiter *limiter, const struct hr_versi
 {
     const int64_t at_s = hr_version_is_lone(version) ? uncopied_at(&limiter->estimates, counter) : 0;
     return at_s != 0 && still_counts(&version->rule, at_s + HR_MARK_SKEW_S, limiter->now.wall);
+}
+
+bool hr_lone_has_uncopied(const struct hr_limiter *limiter)
+{
+    for (uint64_t partition = 0; partition < HR_ESTIMATE_PARTITIONS; partition++) {
+        if (uncopied_at(&limiter->estimates, (struct hr_id128){.hi = partition * IDS_PER_PARTITION}) != 0) {
+            return hr_lone_is_in_use(limiter);
+        }
+    }
+    return false;
 }
 
 bool hr_lone_permits_admission(struct hr_limiter *limiter, const struct hr_resolved *resolved)

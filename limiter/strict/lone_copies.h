@@ -29,6 +29,9 @@ void hr_lone_mark_uncopied(struct hr_limiter *limiter, uint32_t partition);
 /* True for a lone counter whose count may be missing for that reason. It may have a cell, since charges are booked. */
 bool hr_lone_is_uncopied(const struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 counter);
 
+/* True if there may be such counters in any partition. O(partitions). */
+bool hr_lone_has_uncopied(const struct hr_limiter *limiter);
+
 /* False if a check would charge such a counter. It counts the refusal. */
 bool hr_lone_permits_admission(struct hr_limiter *limiter, const struct hr_resolved *resolved);
 

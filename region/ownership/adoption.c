@@ -109,14 +109,14 @@ static void adopt_parts(struct hr_ownership *ownership, const struct hr_partitio
         struct hr_succession_change change = {.will_hold = (part & HR_PART_HOLDS) != 0,
                                               .was_merging = hr_ownership_is_merging(ownership, p),
                                               .pins = ownership->has_shares && ownership->changes.has_store};
-        const bool was_offered = hr_custody_is_offered(&recovery->partitions[p]);
+        const bool had_custody = hr_recovery_keeps(recovery, p);
         hr_recovery_review(recovery, map, p, change.will_hold);
         change.will_merge = hr_ownership_is_merging(ownership, p);
         hr_succession_adopt(&ownership->successions[p], &ownership->holdings, map, p, change);
         const bool is_copied =
             change.will_hold && !hr_holdings_has(&ownership->holdings, p) && has_complete_copy(ownership, map, p);
         hr_holdings_adopt(&ownership->holdings, map, p, part, now);
-        if (was_offered && change.will_hold) { /* the failed owner's count may lack what this node has kept */
+        if (had_custody && change.will_hold) { /* the failed owner's count may lack what this node has kept */
             hr_estimates_mix_failover(hr_recovery_estimates(recovery, p), p);
         }
         if (is_copied) {

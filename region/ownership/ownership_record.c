@@ -232,7 +232,7 @@ static enum hr_err restore_custody(struct hr_ownership *ownership, struct hr_spa
         ownership->has_less_room = hr_le_read_u64(&reader) > room_for_counters(&ownership->holdings);
         hr_recovery_read(&ownership->handover.recovery, &reader);
     }
-    return HR_OK;
+    return reader.failed ? HR_E_CORRUPT : HR_OK;
 }
 
 static enum hr_err restore_successions(struct hr_ownership *ownership, uint32_t half, struct hr_span payload)

@@ -43,13 +43,13 @@ enum hr_custody_kind {
     HR_CUSTODY_REDUNDANT, /* a former copy, or handed over: the holder has them unless something has failed */
     HR_CUSTODY_NEWER,     /* the holder may lack them */
     HR_CUSTODY_OWN,       /* the same, and this node may have been the last holder, so it returns strict entries too */
-    HR_CUSTODY_LEFT_OUT,  /* the holder had no room for some */
     HR_CUSTODY_KINDS,
 };
 
 struct hr_custody {
     uint8_t state;               /* enum hr_custody_state */
     uint8_t kind;                /* enum hr_custody_kind */
+    bool lacks_room;             /* the holder had no room for some of them */
     bool is_complete;            /* for HR_HAND_COMPLETE */
     bool is_merged;              /* the holder has stored the counters, so only strict entries are left */
     uint32_t held_epoch;         /* in which this node lost the partition; 0: the merge has no proof */
@@ -71,6 +71,12 @@ static inline bool hr_custody_is_offered(const struct hr_custody *custody)
 static inline bool hr_custody_is_unmerged(const struct hr_custody *custody)
 {
     return hr_custody_is_offered(custody) && custody->kind != HR_CUSTODY_REDUNDANT;
+}
+
+/* The kind of these counters once the holder is known to lack some. */
+static inline enum hr_custody_kind hr_custody_unmerged_kind(const struct hr_custody *custody)
+{
+    return custody->kind == HR_CUSTODY_OWN ? HR_CUSTODY_OWN : HR_CUSTODY_NEWER;
 }
 
 static inline bool hr_custody_returns_strict_entries(const struct hr_custody *custody)

@@ -35,13 +35,17 @@ bool hr_delivery_may_copy(const struct hr_delivery *delivery, uint32_t partition
            is_wanted(delivery, partition, false);
 }
 
-/* True if the message may change this id's partition. */
+/* True if the message may change this id's partition. If custody forbids that, the copy is noted as incomplete. */
 static bool may_apply(const struct hr_delivery *delivery, struct hr_id128 id)
 {
     uint32_t p = hr_partition_of(id);
     bool may = p == delivery->head.partition;
     if (delivery->head.kind == HR_HAND_COPY) {
-        may = is_wanted(delivery, p, false) && !hr_custody_is_offered(&delivery->recovery->partitions[p]);
+        may = is_wanted(delivery, p, false);
+        if (may && hr_custody_is_offered(&delivery->recovery->partitions[p])) {
+            delivery->hand->holdings->lone_copies[p] = HR_LONE_MISSING;
+            return false;
+        }
     }
     hr_assert(!may || !hr_holdings_has(delivery->hand->holdings, p));
     return may;

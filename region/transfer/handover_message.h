@@ -50,10 +50,11 @@ struct hr_hand_head {
 };
 
 /* The standby copies that this node lacks for want of memory (shedding.h), or has refused (custody.h). */
-enum hr_copy_state { HR_COPY_KEPT, HR_COPY_MISSING, HR_COPY_REQUESTED };
+enum hr_copy_state { HR_COPY_KEPT, HR_COPY_MISSING, HR_COPY_REQUESTED, HR_COPY_REFUSED };
 struct hr_shed {
     uint8_t states[HR_PARTITIONS]; /* enum hr_copy_state */
     uint32_t missing;              /* partitions that are not HR_COPY_KEPT */
+    uint32_t refused;              /* those of them that are HR_COPY_REFUSED */
     uint32_t next;                 /* where the review continues */
 };
 

@@ -4,16 +4,13 @@
  *
  * The proofs have, for each partition with one, its number 2, the epoch 4 and is_complete 1. Releases up to 0.4.0 also
  * wrote HR_PARTITIONS plus a number 2, and a member 8; those entries are skipped. */
-#include <assert.h>
-
 #include "region/transfer/recovery.h"
 
 /* Stored: never renumbered. */
 #define KIND_MASK 3U
 #define FLAG_KEPT 4U
 #define FLAG_OFFERED 8U
-
-static_assert(HR_CUSTODY_KINDS == KIND_MASK + 1, "each stored kind is valid");
+#define FLAG_NO_ROOM 16U
 
 /* True if the partition is moving to this node, and not known to have arrived. */
 static bool is_incoming(const struct hr_recovery *recovery, uint32_t p)
@@ -25,8 +22,13 @@ static bool is_incoming(const struct hr_recovery *recovery, uint32_t p)
 /* A hand-over is used at once and recorded later, so the store may have newer counters than the source. */
 static void keep_incoming(struct hr_recovery *recovery, uint32_t p)
 {
-    recovery->partitions[p].id = HR_REPLICATION_ID_NONE;
-    hr_recovery_move(recovery, p, HR_CUSTODY_KEPT, HR_CUSTODY_OWN);
+    struct hr_custody *custody = &recovery->partitions[p];
+    custody->id = HR_REPLICATION_ID_NONE;
+    if (hr_custody_is_offered(custody)) {
+        hr_recovery_offer(recovery, p, hr_custody_unmerged_kind(custody));
+    } else {
+        hr_recovery_move(recovery, p, HR_CUSTODY_KEPT, HR_CUSTODY_OWN);
+    }
 }
 
 /* A source does not store whether it has handed the partition over, so it keeps it in either case. */
@@ -53,7 +55,7 @@ static uint8_t flags_of(const struct hr_recovery *recovery, uint32_t p)
 {
     const struct hr_custody *custody = &recovery->partitions[p];
     if (hr_custody_is_offered(custody)) {
-        return FLAG_OFFERED | custody->kind;
+        return (uint8_t)(FLAG_OFFERED | (custody->lacks_room ? FLAG_NO_ROOM : 0) | custody->kind);
     }
     if (hr_recovery_is_ahead(recovery, p)) {
         return FLAG_OFFERED | HR_CUSTODY_NEWER;
@@ -74,6 +76,10 @@ void hr_recovery_read(struct hr_recovery *recovery, struct hr_le_reader *in)
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         const uint8_t flags = hr_le_read_u8(in);
         const struct hr_replication_id id = hr_replication_id_read(in);
+        if ((flags & KIND_MASK) >= HR_CUSTODY_KINDS) {
+            in->failed = true;
+            return;
+        }
         recovery->partitions[p].id = id;
         if (hr_holdings_has(recovery->hand->holdings, p)) {
             hr_recovery_take(recovery, p, id);
@@ -82,6 +88,9 @@ void hr_recovery_read(struct hr_recovery *recovery, struct hr_le_reader *in)
         } else if (is_incoming(recovery, p) || !hr_recovery_keeps(recovery, p)) {
             hr_recovery_move(recovery, p, (flags & FLAG_KEPT) != 0 ? HR_CUSTODY_KEPT : HR_CUSTODY_NONE,
                              flags & KIND_MASK);
+        }
+        if ((flags & FLAG_NO_ROOM) != 0 && hr_custody_is_unmerged(&recovery->partitions[p])) {
+            hr_recovery_note_no_room(recovery, p);
         }
     }
 }

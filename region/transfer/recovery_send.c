@@ -141,7 +141,7 @@ static void send_chunk(struct hr_recovery *recovery, const struct hr_peer *peer,
         hr_le_write_u32(&writer, sender->sent_count);
         note_sent(recovery, peer, hr_hand_put(hand, peer, &writer), now.steady);
     }
-    if (recovery->partitions[p].kind != HR_CUSTODY_LEFT_OUT) {
+    if (!recovery->partitions[p].lacks_room) {
         recovery->progress_at = now.steady;
     }
     sender->budget -= is_last;
@@ -185,12 +185,13 @@ void hr_recovery_pump(struct hr_recovery *recovery, struct hr_now now)
 
 static void take_refusal(struct hr_recovery *recovery, uint32_t p, enum hr_offer_answer answer, hr_ns now)
 {
-    struct hr_custody *custody = &recovery->partitions[p];
     if (answer == HR_OFFER_NO_ROOM) {
-        custody->id = HR_REPLICATION_ID_NONE;
+        hr_recovery_move(recovery, p, HR_CUSTODY_REFUSED, hr_custody_unmerged_kind(&recovery->partitions[p]));
+        hr_recovery_note_no_room(recovery, p);
         hr_save_marks_note(recovery->hand->changes, false);
+    } else {
+        advance(recovery, p, HR_CUSTODY_REFUSED);
     }
-    hr_recovery_move(recovery, p, HR_CUSTODY_REFUSED, answer == HR_OFFER_NO_ROOM ? HR_CUSTODY_LEFT_OUT : custody->kind);
     if (recovery->retry_at == 0) {
         recovery->retry_at = now + RETRY_NS;
     }
@@ -202,11 +203,12 @@ static void take_answer(struct hr_recovery *recovery, uint32_t p, enum hr_offer_
 {
     struct hr_custody *custody = &recovery->partitions[p];
     if (answer == HR_OFFER_MERGED || (answer == HR_OFFER_HELD && hr_custody_is_covered(custody, id))) {
-        custody->id = id;
+        if (custody->kind != HR_CUSTODY_OWN || !recovery->has_shares) { /* no id vouches for strict entries */
+            custody->id = id;
+        }
         advance(recovery, p, HR_CUSTODY_ACCEPTED);
     } else if (answer == HR_OFFER_HELD) {
-        hr_recovery_move(recovery, p, HR_CUSTODY_UNSENT,
-                         custody->kind == HR_CUSTODY_REDUNDANT ? HR_CUSTODY_NEWER : custody->kind);
+        hr_recovery_move(recovery, p, HR_CUSTODY_UNSENT, hr_custody_unmerged_kind(custody));
         recovery->progress_at = now;
     } else {
         take_refusal(recovery, p, answer, now);

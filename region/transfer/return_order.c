@@ -33,16 +33,6 @@ static const struct hr_peer *find_next(const struct hr_view *view, const struct 
     return next;
 }
 
-static bool is_latest_back(const struct hr_view *view, const struct hr_estimates *estimates, hr_ns now)
-{
-    const uint32_t latest = evicted_in(estimates, 0);
-    bool is = false;
-    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
-        is |= hr_peer_is_in_contact(peer, now) && evicted_in(estimates, peer->id) == latest;
-    }
-    return is;
-}
-
 static bool has_incoming_move(const struct hr_view *view)
 {
     bool has = false;
@@ -53,6 +43,17 @@ static bool has_incoming_move(const struct hr_view *view)
     return has;
 }
 
+static bool may_block_latest(const struct hr_view *view, const struct hr_estimates *estimates, hr_ns now)
+{
+    const uint32_t latest = evicted_in(estimates, 0);
+    for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
+        if (hr_peer_is_in_contact(peer, now) && evicted_in(estimates, peer->id) == latest) {
+            return !peer->is_recovering || has_incoming_move(view);
+        }
+    }
+    return false;
+}
+
 struct hr_return_order hr_return_order_of(const struct hr_view *view, const struct hr_estimates *estimates, hr_ns now)
 {
     const hr_node_set contacts = hr_view_contacts(view, now);
@@ -61,7 +62,7 @@ struct hr_return_order hr_return_order_of(const struct hr_view *view, const stru
     return (struct hr_return_order){
         .has_later = has_later,
         .may_wait = may_wait,
-        .may_block_later = has_later && is_latest_back(view, estimates, now) && has_incoming_move(view),
+        .may_block_later = has_later && may_block_latest(view, estimates, now),
         .next = may_wait ? NULL : find_next(view, estimates, now),
     };
 }

@@ -14,8 +14,8 @@
 struct hr_return_order {
     bool has_later; /* a node that was evicted after this one is not merged yet */
     bool may_wait;  /* all owners are in contact, or there is no majority to replace one anyway */
-    /* The node that was evicted last is back, and a partition is moving to this node. That move waits for this node's
-     * merge, and the other node's merge may wait for the move. So this node must not wait for ever. */
+    /* The node that was evicted last is back, but its merge may be waiting for this node: for the room that this node
+     * has, or for a move to it. So this node must not wait for ever. */
     bool may_block_later;
     /* Set if an owner is silent, all nodes that could replace it have counters to merge, and this node was evicted
      * first: the peer evicted next. This node gives it the strict entries, and can then take over. Otherwise NULL. */

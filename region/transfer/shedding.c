@@ -7,7 +7,9 @@
 static void set_state(struct hr_hand *hand, uint32_t p, enum hr_copy_state state)
 {
     hand->shed.missing -= hand->shed.states[p] != HR_COPY_KEPT;
+    hand->shed.refused -= hand->shed.states[p] == HR_COPY_REFUSED;
     hand->shed.states[p] = (uint8_t)state;
+    hand->shed.refused += state == HR_COPY_REFUSED;
     hand->shed.missing += state != HR_COPY_KEPT;
 }
 
@@ -20,7 +22,7 @@ void hr_shedding_note_missing(struct hr_hand *hand, uint32_t partition)
 
 void hr_shedding_refuse(struct hr_hand *hand, uint32_t partition)
 {
-    hr_shedding_note_missing(hand, partition);
+    set_state(hand, partition, HR_COPY_REFUSED);
     hand->holdings->lone_copies[partition] = HR_LONE_MISSING;
 }
 
@@ -66,13 +68,14 @@ static const struct hr_peer *settled_owner(const struct hr_hand *hand, uint32_t 
 
 static bool request(struct hr_hand *hand, const struct hr_peer *owner, uint32_t p)
 {
-    if (hand->shed.states[p] != HR_COPY_MISSING || hr_stream_room(&hand->streams[owner->slot]) < HR_HAND_HEAD_BYTES ||
-        !hr_hand_is_queue_short(hand, owner)) {
+    const bool was_refused = hand->shed.states[p] == HR_COPY_REFUSED;
+    if ((hand->shed.states[p] != HR_COPY_MISSING && !was_refused) ||
+        hr_stream_room(&hand->streams[owner->slot]) < HR_HAND_HEAD_BYTES || !hr_hand_is_queue_short(hand, owner)) {
         return false;
     }
     struct hr_le_writer writer = hr_hand_begin(hand, (struct hr_hand_head){.kind = HR_HAND_RESEND, .partition = p});
     (void)hr_hand_put(hand, owner, &writer);
-    set_state(hand, p, HR_COPY_REQUESTED);
+    set_state(hand, p, was_refused ? HR_COPY_KEPT : HR_COPY_REQUESTED);
     return true;
 }
 

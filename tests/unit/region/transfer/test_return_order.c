@@ -26,7 +26,8 @@ static int set_up(void **state)
     hr_estimates_open_absence(&estimates, FIRST + 1, 10);
     hr_estimates_open_absence(&estimates, LATER + 1, 13);
     view = (struct hr_view){.self = FIRST, .self_id = FIRST + 1, .owners = hr_node_bit(HOLDER), .map.count = NODES};
-    view.peers[view.peer_count++] = (struct hr_peer){.id = LATER + 1, .node = LATER, .contact_at = NOW_NS};
+    view.peers[view.peer_count++] =
+        (struct hr_peer){.id = LATER + 1, .node = LATER, .contact_at = NOW_NS, .is_recovering = true};
     view.peers[view.peer_count++] = (struct hr_peer){.id = HOLDER + 1, .node = HOLDER, .contact_at = NOW_NS};
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         view.map.assignments[p] = (struct hr_assignment){.owner = HOLDER, .source = HR_NODE_NONE, .standby = FIRST};
@@ -59,6 +60,8 @@ static void a_first_owner_waits_for_a_later_one(void **state)
     assert_false(order().may_block_later);
     move_partition_to(LATER);
     assert_false(order().may_block_later);
+    view.peers[0].is_recovering = false; /* its merge has stalled, or lacks room */
+    assert_true(order().may_block_later);
 }
 
 static void a_move_to_the_first_owner_may_block_a_later_one_that_is_back(void **state)
