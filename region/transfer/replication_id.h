@@ -2,7 +2,7 @@
  * other had (docs/internals/adr/0090-custody.md).
  *
  * A hand-over or a full copy passes the id on. A holder begins a new history whenever it may lack something: at a
- * failover, or if a hand-over did not fit.
+ * failover without a full copy, or if a hand-over did not fit.
  *
  * Pure. */
 #ifndef HR_REGION_TRANSFER_REPLICATION_ID_H
@@ -17,7 +17,7 @@
 
 struct hr_replication_id {
     uint32_t history; /* random; 0 or just HR_HISTORY_LEGACY: unknown */
-    uint32_t crash;   /* changes when the holder restarts after a crash, and so lacks what it had not stored */
+    uint32_t crash;   /* changes when a crash or failover may have lost the holder's last changes */
 };
 
 #define HR_REPLICATION_ID_NONE ((struct hr_replication_id){0, 0})
