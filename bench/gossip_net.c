@@ -147,6 +147,7 @@ static void make_swim(struct gossip_net *net, struct gossip_net_node *node, stru
     struct hr_span seeds[4];
     struct hr_swim_config config = {.seeds = seeds, .rng_seed = hr_rng_next(&net->rng), .timings = net->timings};
     config.self.incarnation = node->boot;
+    config.self.level = node->level;
     config.self.weight = 1;
     (void)snprintf(config.self.name, sizeof(config.self.name), "%s", node->name);
     (void)snprintf(config.self.region, sizeof(config.self.region), "%s", node->region);

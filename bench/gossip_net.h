@@ -25,6 +25,7 @@ struct gossip_net_node {
     char seeds[4][48];      /* addresses; the first empty one ends them */
     const char *regions[2]; /* that it knows; none: any */
     uint64_t boot;
+    uint8_t level;         /* of the protocol; 0: this build's */
     hr_ns clock_offset;    /* its steady clock shows the network's time and this */
     bool is_up, is_paused; /* paused: packets wait for it, its time stands still for it */
     void *memory;

@@ -35,6 +35,18 @@ static int width_of(const struct hr_member_table *table, int column)
     return (int)width;
 }
 
+static int incarnation_width(const struct hr_member_table *table)
+{
+    int width = (int)sizeof("incarnation") - 1;
+    for (uint32_t i = 0; i < table->count; i++) {
+        const int digits = snprintf(NULL, 0, "%" PRIu64, table->rows[i].incarnation);
+        if (digits > width) {
+            width = digits;
+        }
+    }
+    return width;
+}
+
 static void print_text(struct hr_span text, int width)
 {
     hr_text_print(stdout, text);
@@ -43,21 +55,27 @@ static void print_text(struct hr_span text, int width)
 
 static void print_table(const struct hr_member_table *table)
 {
+    const bool has_levels = table->count > 0 && table->rows[0].level != HR_LEVEL_UNSTATED;
+    const int digits = incarnation_width(table);
     int widths[HR_COLUMN_COUNT];
     (void)printf("view %" PRIu64 "\n", table->view);
     for (int column = 0; column < HR_COLUMN_COUNT; column++) {
         widths[column] = width_of(table, column);
         print_text(hr_span_of(titles[column]), widths[column]);
     }
-    (void)puts(table->has_partitions ? "incarnation   owns    standby" : "incarnation");
+    (void)printf("%*s%s%s\n", digits, "incarnation", table->has_partitions ? "   owns    standby" : "",
+                 has_levels ? "  level" : "");
     for (uint32_t i = 0; i < table->count; i++) {
         const struct hr_member_row *row = &table->rows[i];
         for (int column = 0; column < HR_COLUMN_COUNT; column++) {
             print_text(row->texts[column], widths[column]);
         }
-        (void)printf("%11" PRIu64, row->incarnation);
+        (void)printf("%*" PRIu64, digits, row->incarnation);
         if (table->has_partitions) {
             (void)printf("  %5" PRIu32 "  %9" PRIu32, row->owned, row->stood_by);
+        }
+        if (has_levels) {
+            (void)printf("  %5" PRIu64, row->level);
         }
         (void)putchar('\n');
     }

@@ -8,7 +8,7 @@
 
 static bool read_row(struct hr_span map, struct hr_member_row *row)
 {
-    *row = (struct hr_member_row){.incarnation = 0};
+    *row = (struct hr_member_row){.level = HR_LEVEL_UNSTATED};
     const struct hr_map_field fields[] = {
         {"name", .text = &row->texts[HR_COLUMN_NAME], .is_strict = true},
         {"region", .text = &row->texts[HR_COLUMN_REGION], .is_strict = true},
@@ -16,6 +16,7 @@ static bool read_row(struct hr_span map, struct hr_member_row *row)
         {"rpc", .text = &row->texts[HR_COLUMN_RPC], .is_strict = true},
         {"gossip", .text = &row->texts[HR_COLUMN_GOSSIP], .is_strict = true},
         {"incarnation", .whole = &row->incarnation, .is_strict = true},
+        {"level", .whole = &row->level, .is_strict = true},
         {0},
     };
     return hr_map_read(map, fields) == HR_OK;

@@ -17,9 +17,12 @@ enum hr_member_column {
 };
 #define HR_COLUMN_COUNT (HR_COLUMN_GOSSIP + 1)
 
+#define HR_LEVEL_UNSTATED UINT64_MAX
+
 struct hr_member_row {
     struct hr_span texts[HR_COLUMN_COUNT];
     uint64_t incarnation;
+    uint64_t level;           /* of the protocol; HR_LEVEL_UNSTATED if the asked node is too old to tell */
     uint32_t owned, stood_by; /* partitions */
 };
 

@@ -1,6 +1,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "gossip/message/protocol_level.h"
 #include "node/admin/admin.h"
 #include "node/admin/status/status.h"
 
@@ -71,6 +72,7 @@ void hr_members_api_list(struct hr_control *control, const struct hr_params *par
         hr_pack_failure(out, msgid, HR_CODE_INTERNAL, "this node's address is too long");
         return;
     }
+    self.level = HR_PROTOCOL_LEVEL;
     hr_pack_result_head(out, msgid);
     hr_pack_members(out, control->cluster == NULL ? &alone : control->cluster, params->partitions);
 }

@@ -1,5 +1,7 @@
 #include "node/core/members_map.h"
 
+#include "gossip/message/protocol_level.h"
+
 static void pack_string(struct hr_packer *packer, const char *key, const char *value)
 {
     hr_pack_text(packer, hr_span_of(key));
@@ -16,13 +18,16 @@ static void pack_number(struct hr_packer *packer, const char *key, uint64_t numb
 
 static void pack_member(struct hr_packer *packer, const struct hr_member *member)
 {
-    hr_pack_map(packer, 6);
+    /* A stated level is shown even if it is above this build's. */
+    const uint32_t level = member->level != 0 ? member->level : hr_member_level(member);
+    hr_pack_map(packer, 7);
     pack_string(packer, "name", member->name);
     pack_string(packer, "region", member->region);
     pack_string(packer, "state", hr_member_state_name(member->state));
     pack_string(packer, "rpc", member->rpc);
     pack_string(packer, "gossip", member->gossip);
     pack_number(packer, "incarnation", member->incarnation);
+    pack_number(packer, "level", level);
 }
 
 static void pack_places(struct hr_packer *packer, const char *key, const struct hr_cluster_view *view,

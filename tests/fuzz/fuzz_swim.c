@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/le.h"
-#include "gossip/message/generation.h"
+#include "gossip/message/protocol_level.h"
 #include "gossip/swim/swim.h"
 #include "gossip/swim/swim_wire.h"
 
@@ -35,7 +35,8 @@ static void require(bool holds)
 
 static struct hr_member member_of(unsigned number)
 {
-    struct hr_member member = {.incarnation = hr_generation_begin(1), .weight = 1};
+    struct hr_member member = {.incarnation = hr_first_incarnation(1, number == OTHERS ? HR_PROTOCOL_LEVEL : 0),
+                               .weight = 1};
     (void)snprintf(member.name, sizeof(member.name), "n%u", number);
     (void)snprintf(member.region, sizeof(member.region), number % 2 == 0 ? "eu" : "us");
     (void)snprintf(member.gossip, sizeof(member.gossip), "tcp://10.0.0.%u:7401", number);
@@ -85,9 +86,16 @@ static void check_messages(struct node *node)
         require((message.to == 0) == (message.address.bytes > 0));
         require(hr_swim_read_head(&reader, &head, &count));
         require(message.channel == HR_CHANNEL_GOSSIP || (head.type == HR_SWIM_TABLE && message.to != 0));
+        struct hr_span span;
+        require(hr_swim_find_levels(reader, count, &span));
+        struct hr_le_reader levels = hr_le_reader_of(span);
+        require(hr_stated_level_read(&levels).level == HR_PROTOCOL_LEVEL);
         for (uint16_t i = 0; i < count; i++) {
+            const struct hr_stated_level stated = hr_stated_level_read(&levels);
             require(hr_rumor_read(&reader, &rumor));
+            require(stated.id == rumor.id && stated.generation == hr_generation_of(rumor.incarnation));
         }
+        (void)hr_le_read_bytes(&reader, hr_swim_levels_bytes(count));
         require(hr_le_is_at_end(&reader));
     }
 }
@@ -101,6 +109,8 @@ static void check_members(const struct node *node)
         const struct hr_member *member = &members->all[i];
         require(member->id == hr_member_id(hr_span_of(member->region), hr_span_of(member->name)));
         require(member->state <= HR_MEMBER_LEFT && member->weight >= 1);
+        require(hr_member_level(member) >= hr_incarnation_level(member->incarnation));
+        require(hr_member_level(member) <= HR_PROTOCOL_LEVEL);
         require(hr_members_find(members, member->id) == i);
     }
 }

@@ -5,7 +5,7 @@
  * member now and then. A question has the sender's digests too. If the digests of the global limits stay different, it
  * asks for the limits in the buckets that differ, to learn their names. Messages may be lost, duplicated or late.
  *
- * Only members of one protocol level compare, since another may digest the same files differently. So a change to what
+ * Only members that digest files alike compare (hr_members_share_digests). So a change to what
  * a digest covers needs a new level.
  *
  * Message (HR_PEER_MESSAGE_DRIFT), little-endian: one byte of enum hr_drift_form, and then

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "gossip/message/generation.h"
 #include "node/admin/metrics/metrics.h"
 #include "node/admin/status/problems.h"
 
@@ -167,12 +168,22 @@ static void check_clock(const struct hr_ownership *ownership, struct hr_problems
     }
 }
 
+static void check_refutations(const struct hr_members *members, struct hr_problems *problems)
+{
+    if (members != NULL && hr_incarnation_is_last(members->all[members->self].incarnation)) {
+        hr_problems_add(problems, HR_PROBLEM_CANNOT_REFUTE,
+                        "Restart it. Then look for packet loss or pauses, which make other nodes suspect it.",
+                        "It can refute no more suspicions in this run, so other nodes will take it for dead.");
+    }
+}
+
 void hr_check_node(const struct hr_control *control, const struct hr_worker_sums *sums, struct hr_now now,
                    struct hr_problems *problems)
 {
     check_readiness(control, now.steady, problems);
     check_store(control, sums->store_lag_ns, problems);
     check_load(sums->is_overloaded, problems);
+    check_refutations(hr_core_members(control->cores[0]), problems);
     check_files(control, problems);
     check_memory(control, &sums->memory, problems);
     check_certificates(control, now.wall, problems);

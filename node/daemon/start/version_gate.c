@@ -75,6 +75,7 @@ bool hr_version_gate_turn(struct hr_version_gate *gate, const struct hr_control 
     hr_problem_where(&gate->problem, "%s", control->config->limits);
     hr_control_log(control, HR_LOG_ERROR, "member_too_old",
                    HR_LOG_FIELDS(hr_log_text("what", hr_span_of(gate->problem.what))));
-    gate->is_closed = !control->has_taken_part;
+    /* A member that reads as level 6 may have a higher one that is not heard yet. */
+    gate->is_closed = !control->has_taken_part && level != HR_INCARNATION_LEVEL_MAX;
     return !gate->is_closed;
 }

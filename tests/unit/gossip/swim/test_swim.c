@@ -12,6 +12,7 @@
 #include "base/le.h"
 #include "bench/gossip_net.h"
 #include "gossip/message/generation.h"
+#include "gossip/message/protocol_level.h"
 #include "gossip/swim/swim_wire.h"
 
 #define MS HR_NS_PER_MS
@@ -794,6 +795,65 @@ static void a_node_that_lost_its_boot_number_is_told(void **state)
     gossip_net_free(net);
 }
 
+/* The entries of running members that show too low a level. None may show too high a one. */
+static uint32_t count_unheard(const struct gossip_net *net)
+{
+    uint32_t count = 0;
+    for (const struct gossip_net_node *viewer = net->nodes; viewer < net->nodes + net->count; viewer++) {
+        const struct hr_members *members = hr_swim_members(viewer->swim);
+        for (const struct hr_member *member = members->all; member < members->all + members->count; member++) {
+            const struct gossip_net_node *node = &net->nodes[strtoul(member->name + 1, NULL, 10)];
+            const uint32_t level = viewer->level == 6 || node->level == 6 ? 6 : HR_PROTOCOL_LEVEL;
+            if (hr_generation_of(member->incarnation) == node->boot) {
+                assert_in_range(hr_member_level(member), 6, level);
+                count += hr_member_level(member) < level;
+            }
+        }
+        assert_int_equal(hr_swim_counts(viewer->swim).malformed, 0);
+    }
+    return count;
+}
+
+static bool has_unheard_level(const struct gossip_net *net, void *unused)
+{
+    (void)unused;
+    return count_unheard(net) > 0;
+}
+
+static void among_new_nodes_none_ever_reads_as_old(void **state)
+{
+    (void)state;
+    struct gossip_net *net = net_of(1, 12, 3);
+    net->loss_milli = 200;
+    start_all(net);
+    for (uint32_t i = 0; i < 6; i++) {
+        assert_int_equal(gossip_net_run_until(net, has_unheard_level, NULL, 2 * S), -1);
+        gossip_net_restart(net, i);
+    }
+    agree_within(net, 1, 60 * S);
+    gossip_net_free(net);
+}
+
+static void levels_are_learned_past_an_old_seed_and_follow_a_rollback(void **state)
+{
+    (void)state;
+    struct gossip_net *net = net_of(2, 5, 1);
+    net->nodes[0].level = 6;
+    start_all(net);
+    assert_true(gossip_net_run_until(net, has_unheard_level, NULL, S) >= 0);
+    for (uint32_t round = 0; round < 3; round++) {
+        gossip_net_run(net, 5 * S);
+        assert_true(gossip_net_is_agreed(net, NULL));
+        assert_int_equal(count_unheard(net), 0);
+        const uint64_t tables = hr_swim_counts(net->nodes[0].swim).tables;
+        gossip_net_run(net, 90 * S);
+        assert_int_equal(hr_swim_counts(net->nodes[0].swim).tables, tables); /* the digests agree */
+        net->nodes[3].level = round == 0 ? 6 : 0;
+        gossip_net_restart(net, 3);
+    }
+    gossip_net_free(net);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -821,6 +881,8 @@ int main(void)
         cmocka_unit_test(a_member_that_boots_denies_being_forgotten),
         cmocka_unit_test(of_two_nodes_of_one_name_the_later_boot_stays),
         cmocka_unit_test(a_node_that_lost_its_boot_number_is_told),
+        cmocka_unit_test(among_new_nodes_none_ever_reads_as_old),
+        cmocka_unit_test(levels_are_learned_past_an_old_seed_and_follow_a_rollback),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

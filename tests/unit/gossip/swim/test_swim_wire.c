@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "gossip/message/generation.h"
+#include "gossip/message/protocol_level.h"
 #include "gossip/swim/swim.h"
 #include "gossip/swim/swim_wire.h"
 #include "tests/unit/gossip/golden.h"
@@ -234,7 +235,7 @@ static void a_config_out_of_range_is_refused(void **state)
 {
     (void)state;
     static const struct hr_span long_seed = {"tcp://x", 1000};
-    for (unsigned row = 0; row < 13; row++) {
+    for (unsigned row = 0; row < 15; row++) {
         struct hr_swim_config config = config_of();
         struct node node;
         config.self.incarnation = row == 1 ? 0 : row == 2 ? (uint64_t)HR_GENERATION_MAX + 1 : 1;
@@ -242,6 +243,7 @@ static void a_config_out_of_range_is_refused(void **state)
         config.self.gossip[0] = row == 4 ? '\0' : row == 5 ? ' ' : 't';
         config.self.weight = row == 6 ? 0 : row == 11 ? HR_MEMBER_WEIGHT_MAX + 1 : HR_MEMBER_WEIGHT_MAX;
         config.self.last_worker = row == 12 ? HR_WORKERS_MAX : 0;
+        config.self.level = row == 13 ? 5 : row == 14 ? HR_PROTOCOL_LEVEL + 1 : 0;
         config.members_max = row == 7 ? HR_MEMBERS_MAX + 1 : 0;
         config.seed_count = row == 8 ? 1 : 0;
         config.seeds = &long_seed;
@@ -286,6 +288,89 @@ static void a_full_table_takes_nobody_in_and_says_so(void **state)
     free_node(&node);
 }
 
+/* A member of generation 7 introduces itself, and these bytes follow its rumor. */
+static void introduce(struct node *node, const char *name, enum hr_swim_type type, struct hr_span tail)
+{
+    uint8_t message[MESSAGE_BYTES_MAX];
+    struct hr_member member = member_of("us", name, HR_MEMBER_ALIVE);
+    member.incarnation = hr_first_incarnation(7, HR_PROTOCOL_LEVEL);
+    const struct hr_rumor rumor = hr_rumor_of(&member, 0, true);
+    struct hr_le_writer writer = hr_le_writer_of(message, sizeof(message));
+    hr_swim_write_head(&writer, &(struct hr_swim_head){.type = type});
+    hr_le_write_u16(&writer, 1);
+    hr_rumor_write(&writer, &rumor);
+    hr_le_write_bytes(&writer, tail.at, tail.bytes);
+    hr_swim_receive(node->swim, member.id, (struct hr_span){(const char *)message, writer.used}, 0);
+}
+
+static void a_level_counts_only_if_it_is_whole_and_of_the_present_generation(void **state)
+{
+    static const struct {
+        const char *name;
+        uint8_t count, generation, stated, bytes, level, malformed;
+    } rows[] = {
+        {"n", 2, 7, 7, 28, 7, 0}, {"n", 2, 7, 7, 32, 7, 0}, {"n", 2, 7, 200, 28, HR_PROTOCOL_LEVEL, 0},
+        {"n", 2, 6, 7, 28, 6, 0}, {"n", 2, 8, 7, 28, 6, 0}, {"other", 2, 7, 7, 28, 6, 0},
+        {"n", 2, 7, 7, 27, 6, 1}, {"n", 2, 7, 7, 1, 6, 1},  {"n", 1, 7, 7, 28, 6, 1},
+    };
+    (void)state;
+    const struct hr_swim_config config = config_of();
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct node node;
+        uint8_t tail[32] = {0};
+        struct hr_le_writer writer = hr_le_writer_of(tail, sizeof(tail));
+        hr_le_write_u16(&writer, rows[i].count);
+        for (int entry = 0; entry < 2; entry++) {
+            hr_le_write_u64(&writer, member_of("us", rows[i].name, HR_MEMBER_ALIVE).id);
+            hr_le_write_u32(&writer, rows[i].generation);
+            hr_le_write_u8(&writer, rows[i].stated);
+        }
+        assert_true(make_node(&node, &config));
+        hr_swim_tick(node.swim, 0);
+        introduce(&node, "n", HR_SWIM_NEWS, HR_SPAN(""));
+        const struct hr_members *members = hr_swim_members(node.swim);
+        const uint64_t view = members->view;
+
+        introduce(&node, "n", HR_SWIM_NEWS, (struct hr_span){(const char *)tail, rows[i].bytes});
+        introduce(&node, "n", HR_SWIM_NEWS, HR_SPAN("")); /* as an old node relays it */
+        assert_int_equal(hr_member_level(&members->all[1]), rows[i].level);
+        assert_int_equal(members->view, view + (rows[i].level > 6));
+        assert_int_equal(hr_swim_counts(node.swim).malformed, rows[i].malformed);
+        free_node(&node);
+    }
+}
+
+static void full_probes_and_tables_have_room_for_their_levels(void **state)
+{
+    (void)state;
+    const struct hr_swim_config config = config_of();
+    struct node node;
+    char name[HR_MEMBER_NAME_BYTES_MAX + 1];
+    assert_true(make_node(&node, &config));
+    hr_swim_tick(node.swim, 0);
+    for (unsigned i = 0; i < 250; i++) {
+        (void)snprintf(name, sizeof(name), "%064u", i);
+        introduce(&node, name, HR_SWIM_NEWS, HR_SPAN(""));
+    }
+    introduce(&node, name, HR_SWIM_PING, HR_SPAN(""));
+    introduce(&node, name, HR_SWIM_HELLO, HR_SPAN(""));
+
+    uint32_t listed = 0;
+    for (struct hr_peer_message message; hr_outbox_next(&node.outbox, &message);) {
+        struct hr_le_reader reader = hr_le_reader_of(message.body);
+        struct hr_swim_head head;
+        struct hr_span levels;
+        uint16_t count;
+        assert_true(hr_swim_read_head(&reader, &head, &count));
+        assert_true(hr_swim_find_levels(reader, count, &levels));
+        assert_int_equal(levels.bytes, (count + 1) * HR_STATED_LEVEL_BYTES);
+        assert_in_range(message.body.bytes, 1, head.type == HR_SWIM_TABLE ? 16384 : 1400);
+        listed += head.type == HR_SWIM_TABLE ? count : 0;
+    }
+    assert_int_equal(listed, 251);
+    free_node(&node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -297,6 +382,8 @@ int main(void)
         cmocka_unit_test(a_message_that_is_cut_off_is_counted_and_does_no_harm),
         cmocka_unit_test(a_config_out_of_range_is_refused),
         cmocka_unit_test(a_full_table_takes_nobody_in_and_says_so),
+        cmocka_unit_test(a_level_counts_only_if_it_is_whole_and_of_the_present_generation),
+        cmocka_unit_test(full_probes_and_tables_have_room_for_their_levels),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,6 +17,7 @@
 static struct hr_member all[] = {
     {.id = 1,
      .incarnation = 3,
+     .level = 7,
      .state = HR_MEMBER_ALIVE,
      .name = "a",
      .region = "eu",
@@ -56,14 +57,16 @@ static void assert_told(bool with_partitions, const char *want)
     assert_string_equal(json, want);
 }
 
-#define MEMBERS                                                                                             \
-    "\"members\":["                                                                                         \
-    "{\"name\":\"a\",\"region\":\"eu\",\"state\":\"alive\",\"rpc\":\"h:1\",\"gossip\":\"tcp://h:2\","       \
-    "\"incarnation\":3},"                                                                                   \
-    "{\"name\":\"b\",\"region\":\"eu\",\"state\":\"suspect\",\"rpc\":\"\",\"gossip\":\"\","                 \
-    "\"incarnation\":9007199254740991},"                                                                    \
-    "{\"name\":\"c\",\"region\":\"eu\",\"state\":\"dead\",\"rpc\":\"\",\"gossip\":\"\",\"incarnation\":0}," \
-    "{\"name\":\"a\",\"region\":\"us\",\"state\":\"left\",\"rpc\":\"\",\"gossip\":\"\",\"incarnation\":0}]"
+#define MEMBERS                                                                                                        \
+    "\"members\":["                                                                                                    \
+    "{\"name\":\"a\",\"region\":\"eu\",\"state\":\"alive\",\"rpc\":\"h:1\",\"gossip\":\"tcp://h:2\","                  \
+    "\"incarnation\":3,\"level\":7},"                                                                                  \
+    "{\"name\":\"b\",\"region\":\"eu\",\"state\":\"suspect\",\"rpc\":\"\",\"gossip\":\"\","                            \
+    "\"incarnation\":9007199254740991,\"level\":6},"                                                                   \
+    "{\"name\":\"c\",\"region\":\"eu\",\"state\":\"dead\",\"rpc\":\"\",\"gossip\":\"\",\"incarnation\":0,\"level\":0}" \
+    ","                                                                                                                \
+    "{\"name\":\"a\",\"region\":\"us\",\"state\":\"left\",\"rpc\":\"\",\"gossip\":\"\",\"incarnation\":0,\"level\":0}" \
+    "]"
 
 static void members_are_told_in_their_order(void **state)
 {

@@ -1,4 +1,5 @@
 /* The problems that `status` names for a journal, a merge or a store. */
+#include "gossip/swim/swim_wire.h"
 #include "node/admin/status/status.h"
 #include "node/core/core_state.h"
 #include "tests/unit/node/core/route_cluster.h"
@@ -239,6 +240,33 @@ static void a_write_that_hangs_for_40_s_shows_from_5_s_until_it_ends(void **stat
     assert_string_equal(problem(0, "store_failing"), "");
 }
 
+static void suspect_first_node(void)
+{
+    const struct hr_members *members = hr_core_members(cluster.cores[0]);
+    const struct hr_member *self = &members->all[members->self];
+    const struct hr_rumor rumor = {.id = self->id, .incarnation = self->incarnation, .state = HR_MEMBER_SUSPECT};
+    uint8_t body[64];
+    struct hr_le_writer writer = hr_le_writer_of(body, sizeof(body));
+    hr_swim_write_head(&writer, &(struct hr_swim_head){.type = HR_SWIM_NEWS});
+    hr_le_write_u16(&writer, 1);
+    hr_rumor_write(&writer, &rumor);
+    hr_swim_receive(hr_core_swim(cluster.cores[0]), members->all[1].id,
+                    (struct hr_span){(const char *)body, writer.used}, cluster.now.steady);
+}
+
+static void a_node_says_when_its_refutations_are_used_up(void **state)
+{
+    (void)state;
+    for (uint32_t i = 1; i < 16383; i++) {
+        suspect_first_node();
+    }
+    assert_string_equal(problem(0, "cannot_refute"), "");
+    for (uint32_t i = 0; i < 2; i++) {
+        suspect_first_node();
+        assert_string_not_equal(problem(0, "cannot_refute"), "");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -250,6 +278,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_owner_of_strict_shares_waits_and_takes_the_other_copies, set_up_strict,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_write_that_hangs_for_40_s_shows_from_5_s_until_it_ends, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_node_says_when_its_refutations_are_used_up, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
