@@ -40,7 +40,8 @@ struct hr_worker_thread {
 };
 
 struct hr_daemon {
-    const struct hr_node_config *config;
+    const struct hr_node_config *config; /* as in the node file */
+    struct hr_node_config in_force;      /* with the kept regions (store.h); control.config points here */
     bool is_dev;
     const char *notify_socket; /* NULL: there is none, or readiness was reported */
     struct hr_data_folder data;

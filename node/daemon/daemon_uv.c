@@ -236,7 +236,8 @@ static struct hr_daemon *new_daemon(const struct hr_daemon_options *options)
     daemon->log_fd.fd = STDERR_FILENO;
     daemon->log =
         (struct hr_log){options->config->log_format, options->config->log_level_min, hr_log_fd_sink, &daemon->log_fd};
-    daemon->control.config = options->config;
+    daemon->in_force = *options->config;
+    daemon->control.config = &daemon->in_force;
     daemon->control.log = &daemon->log;
     daemon->control.log_fd = &daemon->log_fd;
     daemon->control.clock = &daemon->clock;

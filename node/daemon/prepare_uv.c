@@ -13,6 +13,7 @@
 #include "node/daemon/daemon_state_uv.h"
 #include "node/daemon/start/start.h"
 #include "node/daemon/store/store.h"
+#include "region/global/strict/keeper/cap_refusals.h"
 
 /* A failing store counts as recovered after this long without an error, because a full disk may accept some batches. */
 #define STORE_CALM_NS (10 * HR_NS_PER_S)
@@ -59,6 +60,7 @@ static bool open_store(struct hr_daemon *daemon, struct hr_problem *problem)
     bool is_abandoned = false;
     bool is_open = hr_data_folder_open_store(&daemon->data, &daemon->control, store_done, daemon, problem) &&
                    hr_region_mark_check(&daemon->control, problem) &&
+                   hr_kept_regions_add(daemon->control.store, &daemon->in_force, problem) &&
                    hr_data_folder_check_secret(&daemon->data, &daemon->control, &is_abandoned, problem);
     if (is_abandoned) {
         hr_control_log(&daemon->control, HR_LOG_WARN, "secret_changed",
@@ -130,6 +132,14 @@ static bool make_pool(struct hr_daemon *daemon, struct hr_problem *problem)
     return daemon->control.pool != NULL || daemon->thread_count == 1;
 }
 
+static void note_kept_regions(struct hr_daemon *daemon)
+{
+    for (uint32_t i = daemon->config->region_count; i < daemon->in_force.region_count; i++) {
+        hr_cap_keeper_note_kept_region(hr_core_caps(daemon->control.cores[0]),
+                                       hr_span_of(daemon->in_force.regions[i].name));
+    }
+}
+
 static bool make_cores(struct hr_daemon *daemon, struct hr_problem *problem)
 {
     struct hr_core_draws draws;
@@ -139,7 +149,7 @@ static bool make_cores(struct hr_daemon *daemon, struct hr_problem *problem)
     if (getrandom(&draws, sizeof(draws), 0) != sizeof(draws) ||
         hr_generation_read(daemon->control.store, hr_clock_now(&daemon->clock).wall, &daemon->boot, &wait_ns) !=
             HR_OK ||
-        !hr_core_draft_fill(&daemon->draft, daemon->config, &daemon->data.secret, daemon->boot, draws, problem) ||
+        !hr_core_draft_fill(&daemon->draft, &daemon->in_force, &daemon->data.secret, daemon->boot, draws, problem) ||
         !make_pool(daemon, problem)) {
         return false;
     }
@@ -152,6 +162,7 @@ static bool make_cores(struct hr_daemon *daemon, struct hr_problem *problem)
             return false;
         }
     }
+    note_kept_regions(daemon);
     return true;
 }
 
@@ -244,6 +255,7 @@ bool hr_daemon_prepare_to_read(struct hr_daemon *daemon, struct hr_problem *ret_
     hr_restore_init(&restore, control, daemon->data.path);
     if (!hr_data_folder_open_store(&daemon->data, control, NULL, NULL, ret_problem) ||
         !hr_region_mark_check(control, ret_problem) ||
+        !hr_kept_regions_add(control->store, &daemon->in_force, ret_problem) ||
         !hr_data_folder_load_secret(&daemon->data, control, ret_problem) ||
         !hr_data_folder_check_secret(&daemon->data, control, &is_abandoned, ret_problem)) {
         return false;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "region/global/strict/keeper/cap_refusals.h"
 #include "region/global/strict/keeper/cap_rules.h"
 #include "region/global/strict/keeper/cap_snapshots.h"
 
@@ -17,6 +18,17 @@ static void require(bool holds)
     }
 }
 
+/* The input is the payload of each record that tells about the regions. */
+static void read_stored_regions(struct hr_span input)
+{
+    struct hr_cap_stored_regions stored = {.tags.count = 2};
+    for (const char *what = "Rair"; *what != '\0'; what++) {
+        const char key[] = {HR_RECORD_CAP, *what, 0};
+        hr_cap_stored_regions_read(&stored, &(struct hr_record){.key = {key, sizeof(key)}, .payload = input});
+    }
+    require(stored.tags.count <= HR_REGIONS_MAX && stored.weighted >> stored.tags.count == 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     static struct hr_cap_rules rules;
@@ -25,6 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     struct hr_caps_write write;
     struct hr_cap_floor_snapshot floor;
     struct hr_span input = {(const char *)data, bytes};
+    read_stored_regions(input);
     if (hr_cap_rules_decode(input, &rules) == HR_OK) {
         require(hr_cap_rules_encode(&rules, again) == bytes && memcmp(again, data, bytes) == 0);
         for (uint32_t i = 0; i < rules.count; i++) {

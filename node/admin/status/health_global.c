@@ -4,6 +4,7 @@
 #include "node/admin/metrics/metrics.h"
 #include "node/admin/status/problems.h"
 #include "region/global/loose/exchange.h"
+#include "region/global/strict/keeper/cap_refusals.h"
 
 static void check_regions(const struct hr_control *control, hr_ns now, struct hr_problems *problems)
 {
@@ -99,6 +100,33 @@ static void check_agreement(const struct hr_core *first, struct hr_problems *pro
     }
 }
 
+static void check_refusals(const struct hr_core *first, struct hr_problems *problems)
+{
+    if (hr_core_caps(first) == NULL) {
+        return;
+    }
+    const struct hr_cap_refusals refusals = hr_cap_keeper_refusals(hr_core_caps(first));
+    const struct hr_span name = refusals.kept_region;
+    if (refusals.has_share) {
+        hr_problems_add(
+            problems, HR_PROBLEM_REGIONS_REFUSED,
+            "Run that region's nodes with its weight set to 0, until status shows adopted. If it is lost for good, "
+            "run: headroom region remove REGION --lost",
+            "It keeps the region %.*s, which its node file lacks, because that still has a share of the strict caps.",
+            (int)name.bytes, name.at);
+    } else if (name.bytes > 0) {
+        hr_problems_add(problems, HR_PROBLEM_REGIONS_REFUSED,
+                        "When status shows adopted, stop that region's nodes, and restart the others in turn.",
+                        "It keeps the region %.*s, which has no share any more, until its next start.", (int)name.bytes,
+                        name.at);
+    }
+    if (refusals.holds_weights) {
+        hr_problems_add(
+            problems, HR_PROBLEM_REGIONS_REFUSED, "Put it back into the limits file until status shows adopted.",
+            "The old weights stay in force, because a strict quota or window with counts is missing from the limits.");
+    }
+}
+
 static void check_forfeits(const struct hr_core *first, struct hr_now now, struct hr_problems *problems)
 {
     uint32_t count = hr_core_caps(first) == NULL ? 0 : hr_cap_keeper_forfeited(hr_core_caps(first), now);
@@ -160,6 +188,7 @@ void hr_check_global(const struct hr_control *control, struct hr_now now, struct
     check_links(control, now.steady, problems);
     check_reports(first, problems);
     check_agreement(first, problems);
+    check_refusals(first, problems);
     check_forfeits(first, now, problems);
     if (hr_core_ownership(first) != NULL) {
         check_region_clocks(hr_core_ownership(first), now.steady, problems);

@@ -29,6 +29,7 @@
     X(HR_PROBLEM_REGION_UNREACHABLE, "region_unreachable", "regions.md#a-region-is-unreachable")                       \
     X(HR_PROBLEM_LINK_DOWN, "link_down", "regions.md#a-link-is-down")                                                  \
     X(HR_PROBLEM_REPORTS_LATE, "reports_late", "regions.md#reports-are-late")                                          \
+    X(HR_PROBLEM_REGIONS_REFUSED, "regions_refused", "regions.md#a-change-is-refused")                                 \
     X(HR_PROBLEM_LIMITS_REFUSED, "limits_refused", "limits.md#when-a-node-refuses-the-file")                           \
     X(HR_PROBLEM_PUT_REFUSED, "put_refused", "limits.md#change-a-limit-at-run-time")                                   \
     X(HR_PROBLEM_FILES_REFUSED, "files_refused", "secrets.md#when-a-node-refuses-tokens-or-certificates")              \

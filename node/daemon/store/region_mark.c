@@ -40,10 +40,13 @@ bool hr_region_mark_check(const struct hr_control *control, struct hr_problem *r
 
 bool hr_region_mark_save(struct hr_control *control)
 {
-    uint8_t memory[256];
+    uint8_t memory[256 * (1 + HR_REGIONS_MAX)];
     struct hr_store_batch batch;
     hr_batch_init(&batch, memory, sizeof(memory));
     enum hr_err err = hr_batch_put(&batch, &mark_key, hr_span_of(control->config->region));
+    if (err == HR_OK) {
+        err = hr_region_names_put(control->config, &batch);
+    }
     hr_assert(err == HR_OK);
     return hr_store_commit(control->store, HR_CONTROL_TICKETS | ++control->ticket, &batch) == HR_OK;
 }

@@ -156,8 +156,19 @@ void hr_lease_order_free(struct hr_lease_order *order);
 /* False: the store is marked with another region than node.region, or cannot be read. */
 bool hr_region_mark_check(const struct hr_control *control, struct hr_problem *ret_problem);
 
-/* Queues the mark, and does not wait for the disk. False: the queue is full. */
+/* Queues the mark and the regions' names, and does not wait for the disk. False: the queue is full. */
 bool hr_region_mark_save(struct hr_control *control);
+
+/* --- kept_regions.c ---
+ * Kept regions: those that the node file lacks while they still have a share of the strict caps. Without them, what
+ * they have spent could be spent again. Thread: one at a time. */
+
+/* Stores the regions' names, since the records of strict caps have only their hashes. Errors: of the batch. */
+HR_MUST enum hr_err hr_region_names_put(const struct hr_node_config *config, struct hr_store_batch *batch);
+
+/* Appends them to config->regions, with weight 0. False: the node is standalone, a name is not stored, or there is no
+ * room. */
+HR_MUST bool hr_kept_regions_add(struct hr_store *store, struct hr_node_config *config, struct hr_problem *ret_problem);
 
 /* --- restore.c ---
  * Restore: loads the store's records into the catalog and the cores at start.

@@ -1,5 +1,6 @@
 # The procedures of docs/operate/runbook, as printed, on real nodes under load.
 headroom_divide(loose_across Succession Return)
+headroom_divide(regions_refused Weights)
 headroom_divide(strict Loans)
 headroom_scripts(operations region)
 # No node may be taken for dead, as one is that gets no processor time for a second.

@@ -23,8 +23,8 @@
 
 #define REVIEW_NS (200 * HR_NS_PER_MS)
 
-/* The first fields are the hashes of the topics. */
-enum { GENERATION = HR_CAP_TOPICS, RULES_HASH, EPOCH, ADOPTED_EPOCH, HAS_OWN_WEIGHTS, FIELDS };
+/* The first fields are the hashes of the topics. Nodes below level 7 omit HOLDS_WEIGHTS. */
+enum { GENERATION = HR_CAP_TOPICS, RULES_HASH, EPOCH, ADOPTED_EPOCH, HAS_OWN_WEIGHTS, HOLDS_WEIGHTS, FIELDS };
 struct digest {
     uint64_t of[FIELDS];
 };
@@ -100,7 +100,9 @@ static struct digest own_digest(const struct hr_cap_keeper *keeper)
     const struct hr_members *members = keeper->config.members;
     uint32_t weights[HR_REGIONS_MAX];
     wanted_weights(keeper, weights);
-    bool is_adopted = keeper->epochs.adopted.number == keeper->epochs.current.number &&
+    /* No node, of any level, proposes new weights while one reports no adopted epoch. */
+    const bool holds_weights = hr_cap_must_hold_weights(keeper, weights);
+    bool is_adopted = !holds_weights && keeper->epochs.adopted.number == keeper->epochs.current.number &&
                       keeper->epochs.current.hash == keeper->local.hash;
     return (struct digest){{
         [HR_CAP_TOPIC_STRICT] = keeper->agreement.strict_hash,
@@ -111,6 +113,7 @@ static struct digest own_digest(const struct hr_cap_keeper *keeper)
         [EPOCH] = keeper->epochs.current.number,
         [ADOPTED_EPOCH] = is_adopted ? keeper->epochs.current.number : 0,
         [HAS_OWN_WEIGHTS] = memcmp(weights, keeper->epochs.adopted.rules.weights, sizeof(weights)) == 0,
+        [HOLDS_WEIGHTS] = holds_weights,
     }};
 }
 
@@ -135,7 +138,8 @@ static bool read_digest(const struct hr_replicated_map *map, const struct hr_mem
     for (size_t i = 0; i < FIELDS; i++) {
         ret_digest->of[i] = hr_le_read_u64(&reader);
     }
-    return !reader.failed && ret_digest->of[GENERATION] == hr_generation_of(member->incarnation);
+    return value.bytes >= HOLDS_WEIGHTS * sizeof(uint64_t) &&
+           ret_digest->of[GENERATION] == hr_generation_of(member->incarnation);
 }
 
 bool hr_cap_member_has_keeper(const struct hr_replicated_map *map, const struct hr_member *member)
@@ -186,6 +190,7 @@ static void poll_member(const struct hr_cap_keeper *keeper, const struct digest 
     poll->result.has_same_rules &= is_known && other.of[RULES_HASH] == own->of[RULES_HASH];
     poll->result.newest_epoch = hr_max(poll->result.newest_epoch, is_known ? other.of[EPOCH] : 0);
     poll->result.has_same_weights &= !is_live || (has_same_regions && other.of[HAS_OWN_WEIGHTS] != 0);
+    poll->result.holds_weights |= is_known && other.of[HOLDS_WEIGHTS] != 0;
     poll->result.has_lone_member |= !is_known && region == keeper->config.regions.self;
     for (uint32_t topic = 0; topic < HR_CAP_TOPICS && is_live; topic++) {
         /* A node that publishes nothing knows no other region. */

@@ -304,6 +304,7 @@ void hr_cap_epoch_written(struct hr_cap_keeper *keeper)
 static void begin(struct hr_cap_keeper *keeper, uint32_t number)
 {
     struct hr_cap_epochs *epochs = &keeper->epochs;
+    hr_cap_note_missing_quotas(keeper);
     enter(epochs, HR_CAP_PHASE_STORING);
     epochs->next.number = number;
     epochs->next.hash = keeper->local.hash;

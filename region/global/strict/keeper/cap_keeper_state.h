@@ -10,6 +10,7 @@
  *   cap_return.c     the entries of a failed owner that returns; forfeits
  *   cap_sweep.c      expiry of entries
  *   cap_dormant.c    entries whose limit is not in force
+ *   cap_refusals.c   changes of regions and weights that must wait
  *   cap_status.c     status and metrics
  *   cap_transfer.c   messages to the next owner and to the standby
  *   cap_store.c      records in the store */
@@ -69,6 +70,7 @@ struct hr_cap_peers {
     struct hr_cap_tags tags;                  /* of all regions, this one included */
     uint32_t stopped;                         /* a bit for each region that an operator has declared lost */
     uint32_t begun;                           /* a bit for each other region that is known to have had a node */
+    uint32_t kept;                            /* a bit for each region that the node file lacks */
     hr_ns contact_at;                         /* when a node of another region was first seen; -1: not yet */
     uint64_t members_view;                    /* when the partners were last chosen */
     uint64_t candidates_hash[HR_REGIONS_MAX]; /* of each region's nodes at that time; 0: none is known */
@@ -155,6 +157,7 @@ struct hr_cap_agreement {
     bool has_same_rules;   /* all nodes have this node's `local` */
     bool has_same_weights; /* all running nodes have adopted the weights of their files, which are the same */
     bool has_lone_member;  /* a node of this region may lack a keeper */
+    bool holds_weights;    /* some node refuses new weights: hr_cap_must_hold_weights */
     struct hr_cap_dissent dissent[HR_CAP_TOPICS];
 };
 
@@ -390,6 +393,12 @@ void hr_cap_return_receive(struct hr_cap_keeper *keeper, uint32_t partition, str
 void hr_cap_dormant_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *set);
 bool hr_cap_dormant_is_kept(struct hr_cap_keeper *keeper, uint32_t number);
 bool hr_cap_dormant_has_ended(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry);
+
+/* cap_refusals.c. Call it before an epoch with the rules of `local` replaces the current one. */
+void hr_cap_note_missing_quotas(struct hr_cap_keeper *keeper);
+
+/* True if these weights would lower this region's share of a missing quota, of which this node has counts. */
+bool hr_cap_must_hold_weights(const struct hr_cap_keeper *keeper, const uint32_t weights[HR_REGIONS_MAX]);
 
 /* cap_sweep.c: checks some partitions for expired or overdrawn entries. */
 void hr_cap_sweep(struct hr_cap_keeper *keeper);

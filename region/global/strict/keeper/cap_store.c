@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/le.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
+#include "region/global/strict/keeper/cap_refusals.h"
 
 /* The key's byte after the kind. Records are read in this order, and each may depend on earlier ones. */
 #define KEY_REGIONS 'R' /* unnamed_tags, then the tags of the marks and rules: each count 1, then 4 for a region */
@@ -381,10 +382,8 @@ void hr_cap_keeper_persisted(struct hr_cap_keeper *keeper, bool is_durable, stru
 
 /* --- restoring --- */
 
-/* After a change of the regions, the first batch rewrites all records that go by their numbers. */
-static enum hr_err restore_regions(struct hr_cap_keeper *keeper, struct hr_le_reader *reader)
+static bool decode_regions(struct hr_le_reader *reader, struct hr_cap_tags lists[2])
 {
-    struct hr_cap_tags lists[2] = {{0}};
     for (size_t i = 0; i < 2; i++) {
         lists[i].count = hr_le_read_u8(reader);
         reader->failed |= lists[i].count > HR_REGIONS_MAX;
@@ -392,7 +391,14 @@ static enum hr_err restore_regions(struct hr_cap_keeper *keeper, struct hr_le_re
             lists[i].of[k] = hr_le_read_u32(reader);
         }
     }
-    if (!hr_le_is_at_end(reader)) {
+    return hr_le_is_at_end(reader);
+}
+
+/* After a change of the regions, the first batch rewrites all records that go by their numbers. */
+static enum hr_err restore_regions(struct hr_cap_keeper *keeper, struct hr_le_reader *reader)
+{
+    struct hr_cap_tags lists[2] = {{0}};
+    if (!decode_regions(reader, lists)) {
         return HR_E_CORRUPT;
     }
     keeper->store.unnamed_tags = lists[0];
@@ -574,6 +580,41 @@ enum hr_err hr_cap_keeper_restore(struct hr_cap_keeper *keeper, const struct hr_
         return restore_reweighed(keeper, &reader);
     default:
         return HR_E_CORRUPT;
+    }
+}
+
+static void read_weighted(struct hr_cap_stored_regions *stored, struct hr_le_reader *reader)
+{
+    struct hr_cap_rules rules;
+    if (hr_le_read_u32(reader) == 0 ||
+        hr_cap_rules_decode(hr_le_read_bytes(reader, reader->bytes - reader->used), &rules) != HR_OK ||
+        rules.region_count != stored->tags.count) {
+        return;
+    }
+    stored->has_caps |= rules.count > 0;
+    for (uint32_t k = 0; k < rules.region_count; k++) {
+        stored->weighted |= (uint32_t)(rules.weights[k] > 0) << k;
+    }
+}
+
+void hr_cap_stored_regions_read(struct hr_cap_stored_regions *stored, const struct hr_record *record)
+{
+    struct hr_le_reader reader = hr_le_reader_of(record->payload);
+    struct hr_cap_tags lists[2] = {{0}};
+    if (record->key.bytes < 3) {
+        return;
+    }
+    const char what = record->key.at[1];
+    if (what == KEY_REGIONS && decode_regions(&reader, lists)) {
+        stored->tags = lists[1];
+    } else if (what == KEY_MARKS) {
+        (void)hr_le_read_u8(&reader); /* the origin */
+        const uint32_t regions = hr_le_read_u32(&reader);
+        stored->active = regions >> BEGUN_SHIFT & ~regions;
+    } else if (what == KEY_ENTRY) {
+        stored->has_caps = true;
+    } else if (what == KEY_RULES) {
+        read_weighted(stored, &reader);
     }
 }
 

@@ -1,5 +1,6 @@
 /* Regions are added, reweighted, retired and lost, and disagree, while strict quotas are partly spent. */
 #include "node/admin/admin.h"
+#include "region/global/strict/keeper/cap_refusals.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/unit/node/core/cap_cluster.h"
 
@@ -839,18 +840,17 @@ static void a_new_quota_waits_for_the_store(void **state)
     close_world(world);
 }
 
-/* The weights change once while the quota is missing, then twice, then not at all. */
+/* The weights change once while the quota has another name, then twice, then not at all. */
 static void a_quota_that_missed_new_weights_is_settled_when_it_returns(void **state)
 {
-    static struct other_set without;
+    static struct other_set renamed;
     (void)state;
     struct world *world = open_regions(38, WEIGHTS(1, 4, 1));
-    assert_int_equal(hr_limit_set_build(&without.set, world->limits, 1, without.memory, sizeof(without.memory)), HR_OK);
     for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
         assert_true(charge(world, EU, customer, 1 + 5 * customer));
     }
     for (int round = 0; round < 3; round++) {
-        reload_all(world, &without.set);
+        reload_all(world, with_new_names(world, &renamed));
         await_adoption(world);
         for (int change = 0; change < (round + 1) % 3; change++) {
             restart_all(world, round == 0 ? WEIGHTS(1, 1, 4) : change == 0 ? WEIGHTS(1, 1, 1) : WEIGHTS(4, 0, 1));
@@ -1268,6 +1268,36 @@ static void the_bound_holds_when_limits_change_amid_new_weights(void **state)
     }
 }
 
+static void new_weights_wait_for_a_missing_quota_but_not_for_a_misspelt_one(void **state)
+{
+    static struct other_set without, misspelt;
+    (void)state;
+    struct world *world = open_regions(41, WEIGHTS(ABSENT, 1, 1));
+    assert_int_equal(hr_limit_set_build(&without.set, world->limits, 1, without.memory, sizeof(without.memory)), HR_OK);
+    assert_true(charge(world, US, 1, 100));
+    reload_all(world, with_new_names(world, &misspelt));
+    await_adoption(world);
+    assert_true(spend(world, US, QUOTA, 1, 5));
+    reload_all(world, &world->cluster.set);
+    await_adoption(world);
+
+    reload_all(world, &without.set);
+    restart_all(world, WEIGHTS(ABSENT, 1, 0));
+    idle(world, 20000);
+    for (uint32_t i = EU * NODES_EACH; i < NODES; i++) {
+        const struct hr_cap_keeper *keeper = hr_core_caps(world->cluster.cores[i]);
+        assert_int_equal(hr_cap_keeper_standing(keeper).weights[1], 1);
+        assert_true(hr_cap_keeper_refusals(keeper).holds_weights);
+        assert_false(status_of(world, i).is_adopted);
+    }
+
+    reload_all(world, &world->cluster.set);
+    await_adoption(world);
+    stop_region(world, US);
+    assert_exact(world);
+    close_world(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1314,6 +1344,7 @@ int main(void)
         cmocka_unit_test(loose_usage_counts_once_after_new_weights_and_a_raise),
         cmocka_unit_test(the_bound_holds_while_weights_change),
         cmocka_unit_test(the_bound_holds_when_limits_change_amid_new_weights),
+        cmocka_unit_test(new_weights_wait_for_a_missing_quota_but_not_for_a_misspelt_one),
     };
     choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,113 @@
+/* The replicated map has an entry `.missing.N` for a quota or fixed window N that has left the limits file. It holds
+ * how many such caps there were until then, as 4 bytes. N counts as missing while there are fewer. Otherwise it counts
+ * as renamed, so the counts under a misspelt name hold nothing up after a rollback. */
+#include "region/global/strict/keeper/cap_refusals.h"
+
+#include "region/global/strict/keeper/cap_keeper_state.h"
+
+#define MAP_ENTRY_MISSING ".missing."
+#define NAME_BYTES (sizeof(MAP_ENTRY_MISSING) - 1 + sizeof(uint32_t))
+
+/* --- missing quotas --- */
+
+static struct hr_span name_of(uint32_t number, uint8_t bytes[NAME_BYTES])
+{
+    struct hr_le_writer writer = hr_le_writer_of(bytes, NAME_BYTES);
+    hr_le_write_bytes(&writer, MAP_ENTRY_MISSING, sizeof(MAP_ENTRY_MISSING) - 1);
+    hr_le_write_u32(&writer, number);
+    return (struct hr_span){(const char *)bytes, writer.used};
+}
+
+/* 0 without an entry. */
+static uint32_t read_former_count(const struct hr_cap_keeper *keeper, uint32_t number)
+{
+    uint8_t name[NAME_BYTES];
+    struct hr_span value = HR_SPAN("");
+    (void)hr_replicated_map_find(keeper->config.replicated_map, name_of(number, name), &value);
+    struct hr_le_reader reader = hr_le_reader_of(value);
+    return hr_le_read_u32(&reader);
+}
+
+static uint32_t count_quotas(const struct hr_cap_rules *rules)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < rules->count; i++) {
+        count += rules->at[i].kind == HR_CAP_COVER_WINDOWS;
+    }
+    return count;
+}
+
+void hr_cap_note_missing_quotas(struct hr_cap_keeper *keeper)
+{
+    const struct hr_cap_rules *before = &keeper->epochs.current.rules;
+    const uint32_t count = count_quotas(before);
+    const bool has_fewer = count_quotas(&keeper->local.rules) < count;
+    for (const struct hr_cap_rule *rule = before->at; rule < before->at + before->count; rule++) {
+        if (rule->kind != HR_CAP_COVER_WINDOWS || hr_cap_rules_find(&keeper->local.rules, rule->number) != NULL) {
+            continue;
+        }
+        const bool is_missing = has_fewer && rule->has_log && hr_cap_dormant_is_kept(keeper, rule->number);
+        const uint32_t former = is_missing ? count : 0;
+        if (former != read_former_count(keeper, rule->number)) {
+            uint8_t name[NAME_BYTES], value[sizeof(former)];
+            struct hr_le_writer writer = hr_le_writer_of(value, sizeof(value));
+            hr_le_write_u32(&writer, former);
+            (void)hr_cap_publish(keeper, name_of(rule->number, name), &writer); /* every other node tries too */
+        }
+    }
+}
+
+static bool lowers_own_share(const struct hr_cap_keeper *keeper, const uint32_t weights[HR_REGIONS_MAX])
+{
+    const uint32_t *current = keeper->epochs.current.rules.weights, self = keeper->config.regions.self;
+    int64_t sum = 0, current_sum = 0;
+    for (uint32_t k = 0; k < keeper->config.regions.count; k++) {
+        sum += weights[k];
+        current_sum += current[k];
+    }
+    return sum > 0 && hr_mul_div(weights[self], current_sum, sum) < current[self];
+}
+
+bool hr_cap_must_hold_weights(const struct hr_cap_keeper *keeper, const uint32_t weights[HR_REGIONS_MAX])
+{
+    const struct hr_cap_ledger *ledger = &keeper->ledger;
+    if (!lowers_own_share(keeper, weights)) {
+        return false;
+    }
+    const uint32_t count = count_quotas(&keeper->local.rules);
+    for (uint32_t i = 1; i < ledger->budget.account_count; i++) {
+        const uint32_t number = ledger->account_limits[i];
+        if (ledger->budget.held[HR_POOL_COUNTERS][i] > 0 && hr_cap_rules_find(&keeper->local.rules, number) == NULL &&
+            count < read_former_count(keeper, number)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- regions that the node file lacks --- */
+
+bool hr_cap_stored_region_has_share(const struct hr_cap_stored_regions *stored, uint32_t index)
+{
+    return stored->has_caps && ((stored->weighted & stored->active) >> index & 1) != 0;
+}
+
+void hr_cap_keeper_note_kept_region(struct hr_cap_keeper *keeper, struct hr_span name)
+{
+    keeper->peers.kept |= UINT32_C(1) << hr_cap_tags_find(&keeper->peers.tags, hr_cap_tag_of(name));
+}
+
+struct hr_cap_refusals hr_cap_keeper_refusals(const struct hr_cap_keeper *keeper)
+{
+    const struct hr_cap_epochs *epochs = &keeper->epochs;
+    hr_cap_lock(keeper);
+    struct hr_cap_refusals refusals = {.holds_weights = keeper->agreement.holds_weights};
+    for (uint32_t k = 0; k < keeper->config.regions.count && !refusals.has_share; k++) {
+        if ((keeper->peers.kept >> k & 1) != 0) {
+            refusals.kept_region = keeper->config.regions.names[k];
+            refusals.has_share = epochs->adopted.rules.weights[k] > 0 || epochs->current.rules.weights[k] > 0;
+        }
+    }
+    hr_cap_unlock(keeper);
+    return refusals;
+}
