@@ -299,12 +299,23 @@ void hr_cap_epoch_written(struct hr_cap_keeper *keeper)
     enter_current(keeper);
 }
 
+static void note_removed_quotas(struct hr_cap_keeper *keeper)
+{
+    const struct hr_cap_rules *before = &keeper->epochs.current.rules;
+    for (const struct hr_cap_rule *rule = before->at; rule < before->at + before->count; rule++) {
+        if (rule->kind == HR_CAP_COVER_WINDOWS && hr_cap_rules_find(&keeper->local.rules, rule->number) == NULL) {
+            hr_cap_note_removed_quota(keeper, rule->number,
+                                      rule->has_log && hr_cap_dormant_is_kept(keeper, rule->number));
+        }
+    }
+}
+
 /* An epoch is stored before it is announced: after a crash this node must not use more than it has reported. The first
  * lowers nothing, and requests are waiting for it; it is stored before any of their charges. */
 static void begin(struct hr_cap_keeper *keeper, uint32_t number)
 {
     struct hr_cap_epochs *epochs = &keeper->epochs;
-    hr_cap_note_missing_quotas(keeper);
+    note_removed_quotas(keeper);
     enter(epochs, HR_CAP_PHASE_STORING);
     epochs->next.number = number;
     epochs->next.hash = keeper->local.hash;

@@ -394,8 +394,8 @@ void hr_cap_dormant_load(struct hr_cap_keeper *keeper, const struct hr_limit_set
 bool hr_cap_dormant_is_kept(struct hr_cap_keeper *keeper, uint32_t number);
 bool hr_cap_dormant_has_ended(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry);
 
-/* cap_refusals.c. Call it before an epoch with the rules of `local` replaces the current one. */
-void hr_cap_note_missing_quotas(struct hr_cap_keeper *keeper);
+/* cap_refusals.c. Call it before an epoch begins, for each quota or window of `current` that `local` lacks. */
+void hr_cap_note_removed_quota(struct hr_cap_keeper *keeper, uint32_t number, bool keeps_counts);
 
 /* True if these weights would lower this region's share of a missing quota, of which this node has counts. */
 bool hr_cap_must_hold_weights(const struct hr_cap_keeper *keeper, const uint32_t weights[HR_REGIONS_MAX]);

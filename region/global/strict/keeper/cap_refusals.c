@@ -37,23 +37,15 @@ static uint32_t count_quotas(const struct hr_cap_rules *rules)
     return count;
 }
 
-void hr_cap_note_missing_quotas(struct hr_cap_keeper *keeper)
+void hr_cap_note_removed_quota(struct hr_cap_keeper *keeper, uint32_t number, bool keeps_counts)
 {
-    const struct hr_cap_rules *before = &keeper->epochs.current.rules;
-    const uint32_t count = count_quotas(before);
-    const bool has_fewer = count_quotas(&keeper->local.rules) < count;
-    for (const struct hr_cap_rule *rule = before->at; rule < before->at + before->count; rule++) {
-        if (rule->kind != HR_CAP_COVER_WINDOWS || hr_cap_rules_find(&keeper->local.rules, rule->number) != NULL) {
-            continue;
-        }
-        const bool is_missing = has_fewer && rule->has_log && hr_cap_dormant_is_kept(keeper, rule->number);
-        const uint32_t former = is_missing ? count : 0;
-        if (former != read_former_count(keeper, rule->number)) {
-            uint8_t name[NAME_BYTES], value[sizeof(former)];
-            struct hr_le_writer writer = hr_le_writer_of(value, sizeof(value));
-            hr_le_write_u32(&writer, former);
-            (void)hr_cap_publish(keeper, name_of(rule->number, name), &writer); /* every other node tries too */
-        }
+    const uint32_t count = count_quotas(&keeper->epochs.current.rules);
+    const uint32_t former = keeps_counts && count_quotas(&keeper->local.rules) < count ? count : 0;
+    if (former != read_former_count(keeper, number)) {
+        uint8_t name[NAME_BYTES], value[sizeof(former)];
+        struct hr_le_writer writer = hr_le_writer_of(value, sizeof(value));
+        hr_le_write_u32(&writer, former);
+        (void)hr_cap_publish(keeper, name_of(number, name), &writer); /* every other node tries too */
     }
 }
 
