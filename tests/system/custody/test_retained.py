@@ -1,0 +1,78 @@
+"""Counters for which the new owner has no room stay with their former owner, and block nothing.
+
+Run as region/case.py describes."""
+import case
+import cluster
+import quotas
+
+
+class Retained(case.Case):
+    def start(self, spent: list[quotas.Key], **shape: int) -> cluster.Cluster:
+        region = self.region(quotas.LIMITS, deadline=cluster.COUNTING_DEADLINE, **shape)
+        quotas.start(region)
+        quotas.spend(region.nodes[0], spent)
+        quotas.await_stored(region.nodes)
+        return region
+
+    def assert_pending(self, node: cluster.Node, spent: list[quotas.Key]) -> None:
+        """Some figures are too low, and each of those says that it may still change."""
+        rows = [answer["limits"][0] for answer in quotas.ask_all(node, "usage", spent)]
+        with self.subTest("usage is pending"):
+            self.assertEqual({row.get("accuracy") for row in rows if row["used"] < quotas.QUOTA}, {"pending"})
+
+    def assert_recovered(self, region: cluster.Cluster, spent: list[quotas.Key]) -> None:
+        quotas.assert_spent(region, spent)
+        quotas.await_receipts(region)
+
+        def final_figures() -> set[int] | None:
+            rows = [answer["limits"][0] for answer in quotas.ask_all(region.nodes[0], "usage", spent[::20])]
+            return None if any(row.get("accuracy") == "pending" for row in rows) else {row["used"] for row in rows}
+        self.assertEqual(cluster.until("no figure is pending", final_figures), {quotas.QUOTA})
+
+    def assert_closed(self, node: cluster.Node, strict: list[quotas.Key]) -> None:
+        answers = quotas.undenied(node, strict, peek=False).values()
+        self.assertTrue(answers, "no strict counter is left out")
+        with self.subTest("no strict quota admits"):
+            self.assertEqual(sum(isinstance(answer, dict) and answer["allowed"] for answer in answers), 0)
+
+    def test_a_node_restarts_while_the_pools_are_three_quarters_full(self) -> None:
+        spent = quotas.keys(11_250)
+        region = self.start(spent, counters=5000)
+        *others, node = region.nodes
+        node.stop()
+        quotas.await_rest(region)
+        self.assertGreaterEqual(quotas.total(others, "cluster", "left_out"), len(spent) - 2 * 5000)
+        self.assert_pending(others[0], spent[::10])
+        node.start()
+        self.assert_recovered(region, spent)
+
+    def test_a_node_joins_with_too_small_a_pool(self) -> None:
+        periodic, strict = quotas.keys(4500), quotas.keys(900, ["strict"])
+        region = self.start(periodic + strict, size=2)
+        first, second = region.nodes
+
+        def assert_retained() -> None:
+            quotas.await_rest(region)
+            self.assert_closed(first, strict)
+            self.assert_pending(first, periodic[::10])
+            with self.subTest("status"):
+                self.assertIn("have no room", str(quotas.problems(first).get("counters_retained")))
+
+        small = region.add()
+        small.write(counters=1000)
+        small.start()
+        assert_retained()
+        self.assertGreater(quotas.total([small], "cluster", "left_out"), 0)
+        second.stop()
+        assert_retained()
+        cluster.start_all([second, region.add()])
+        assert_retained()
+
+        small.stop()
+        small.write()
+        small.start()
+        self.assert_recovered(region, periodic + strict)
+
+
+if __name__ == "__main__":
+    case.main()
