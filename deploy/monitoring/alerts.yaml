@@ -216,11 +216,13 @@ groups:
           summary: "{{ $labels.instance }} has no room for the counters of other nodes."
           runbook: docs/operate/troubleshooting.md#memory-is-nearly-full
       - alert: HeadroomOverloaded
-        expr: rate(headroom_overload_refusals_total[2m]) > 0
+        expr: >-
+          rate(headroom_overload_refusals_total[2m]) > 0
+          or max without (kind) (headroom_problems{kind="overloaded"}) > 0
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} is overloaded, and refuses requests."
+          summary: "{{ $labels.instance }} is overloaded, and refuses or delays requests."
           runbook: docs/operate/runbook/overload.md#a-node-is-overloaded
       - alert: HeadroomRequestsFailing
         expr: rate(headroom_errors_total{code=~"UNAVAILABLE|RESOURCE_EXHAUSTED|INTERNAL"}[2m]) > 0

@@ -674,7 +674,20 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: h, instance: a}
             exp_annotations:
-              summary: "a is overloaded, and refuses requests."
+              summary: "a is overloaded, and refuses or delays requests."
+              runbook: docs/operate/runbook/overload.md#a-node-is-overloaded
+
+  - name: a standalone node reads late, and refuses nothing
+    interval: 1m
+    input_series:
+      - {series: 'headroom_problems{job="h", instance="a", kind="overloaded"}', values: '0x2 1x10'}
+    alert_rule_test:
+      - alertname: HeadroomOverloaded
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: h, instance: a}
+            exp_annotations:
+              summary: "a is overloaded, and refuses or delays requests."
               runbook: docs/operate/runbook/overload.md#a-node-is-overloaded
 
   - name: a breaker does not close

@@ -470,6 +470,7 @@ void hr_connection_on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *b
     if (connection->state != HR_CONNECTION_SERVING) {
         return; /* the connection is ending, so input is discarded */
     }
+    hr_connection_watch_lateness(connection, connection->read_at);
     size_t kept = connection->kept_bytes;
     struct hr_span arrived = {buffer->base - kept, kept + (size_t)count};
     if (!may_wait || !put_small(connection, arrived)) {

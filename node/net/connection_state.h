@@ -8,6 +8,7 @@
  *   connection_codec_uv.c   the other protocols
  *   connection_tls_uv.c     reading from all but cleartext RPC connections
  *   connection_pacing_uv.c  how much is read from clients in each loop iteration
+ *   connection_lateness_uv.c  whether requests wait too long to be read
  *   connection_uv.c         accepting connections, and the work of each loop iteration
  */
 #ifndef HR_NODE_NET_CONNECTION_STATE_H
@@ -130,6 +131,12 @@ struct hr_connection {
     uv_shutdown_t shutdown;
 };
 
+struct hr_read_lateness {
+    hr_ns sample_at;       /* the first read from then on is sampled */
+    uint64_t pauses;       /* stats.paused at the last sample */
+    uint32_t late_samples; /* less the timely ones since */
+};
+
 /* The reads from clients. All but the first four fields are of this turn. */
 struct hr_read_pacing {
     uint64_t round;
@@ -160,6 +167,7 @@ struct hr_connections {
     struct hr_link due, later, ending, partial; /* later: due in the next turn */
     struct hr_link unproven, operators;         /* evictable, oldest first */
     struct hr_read_pacing pacing;
+    struct hr_read_lateness lateness;
     struct hr_link read_queue;        /* not polled until a round has room for them, oldest first */
     struct hr_link handshakes;        /* paused until a turn has time for them, oldest first */
     hr_ns handshakes_ns;              /* what handshakes have taken in this turn */
@@ -348,6 +356,18 @@ void hr_connections_resume_handshakes(struct hr_connections *all);
 
 void hr_connection_on_other_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer);
 void hr_connection_on_other_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer);
+
+/* --- connection_lateness_uv.c --- */
+
+void hr_connection_sample_lateness(const struct hr_connection *connection, hr_ns now);
+
+/* Call it after each read of requests. */
+static inline void hr_connection_watch_lateness(const struct hr_connection *connection, hr_ns now)
+{
+    if (now >= connection->all->lateness.sample_at) {
+        hr_connection_sample_lateness(connection, now);
+    }
+}
 
 /* --- connection_pacing_uv.c --- */
 

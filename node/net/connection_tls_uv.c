@@ -23,8 +23,9 @@ static void take_plaintext(struct hr_connection *connection, ssize_t count, cons
     }
     size_t kept = connection->kept_bytes;
     all->stats.bytes_in += (uint64_t)count;
-    hr_codec_connection_read(connection, (struct hr_span){buffer->base - kept, kept + (size_t)count},
-                             hr_clock_now(all->config.clock));
+    const struct hr_now now = hr_clock_now(all->config.clock);
+    hr_connection_watch_lateness(connection, now.steady);
+    hr_codec_connection_read(connection, (struct hr_span){buffer->base - kept, kept + (size_t)count}, now);
 }
 
 static uv_buf_t plaintext_buffer(struct hr_connection *connection)

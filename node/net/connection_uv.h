@@ -145,6 +145,7 @@ struct hr_connections_stats {
     uint64_t unclaimed;     /* answers whose connection was gone */
     uint64_t unsent_bytes;  /* at present */
     uint64_t partial_bytes; /* at present, the small ones not counted */
+    hr_ns read_late_at;     /* when a node without peers last kept reading requests late; 0: never */
     struct hr_door_stats doors[HR_DOOR_COUNT];
     struct hr_histogram latency; /* from read to written, of requests answered at once */
 };

@@ -247,8 +247,8 @@ static void add_worker(struct sample *sample, const struct hr_control *control, 
     source->degraded += holds == NULL ? 0 : hr_holds_counts(holds).degraded;
     if (router != NULL) {
         source->overload_refusals += hr_router_counts(router).overloaded;
-        sample->is_overloaded |= hr_router_is_overloaded(router, now.steady);
     }
+    sample->is_overloaded |= hr_is_worker_overloaded(control, worker, now.steady);
     source->store.lag_ns = hr_max(source->store.lag_ns, lag_ns);
     add_hot(&source->hot, hr_core_hot_counts(control->cores[worker]));
     add_limits(sample, control, worker, now);

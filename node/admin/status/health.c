@@ -11,11 +11,21 @@ void hr_find_problems(const struct hr_control *control, const struct hr_worker_s
     hr_check_drift(control, ret_problems);
 }
 
+bool hr_is_worker_overloaded(const struct hr_control *control, uint32_t worker, hr_ns now)
+{
+    const struct hr_router *router = hr_core_router(control->cores[worker]);
+    if (router != NULL && hr_router_is_overloaded(router, now)) {
+        return true;
+    }
+    const hr_ns late_at =
+        control->workers[worker] == NULL ? 0 : hr_worker_stats(control->workers[worker])->read_late_at;
+    return late_at != 0 && now < late_at + HR_OVERLOADED_NS;
+}
+
 static bool is_any_overloaded(const struct hr_control *control, hr_ns now)
 {
     for (uint32_t i = 0; i < control->worker_count; i++) {
-        const struct hr_router *router = hr_core_router(control->cores[i]);
-        if (router != NULL && hr_router_is_overloaded(router, now)) {
+        if (hr_is_worker_overloaded(control, i, now)) {
             return true;
         }
     }

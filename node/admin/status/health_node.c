@@ -96,7 +96,7 @@ static void check_load(bool is_overloaded, struct hr_problems *problems)
     if (is_overloaded) {
         hr_problems_add(problems, HR_PROBLEM_OVERLOADED,
                         "Look for a flood with: headroom top. If the load is honest, add nodes or workers.",
-                        "It is overloaded: it has refused requests within the last %d s.",
+                        "It is overloaded: it has refused requests, or read them late, within the last %d s.",
                         (int)(HR_OVERLOADED_NS / HR_NS_PER_S));
     }
 }

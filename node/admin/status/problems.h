@@ -81,6 +81,9 @@ struct hr_worker_sums {
 
 /* --- health.c --- */
 
+/* True if the worker has lately refused requests for overload, or read them late. Only it needs to be paused. */
+bool hr_is_worker_overloaded(const struct hr_control *control, uint32_t worker, hr_ns now);
+
 void hr_find_problems(const struct hr_control *control, const struct hr_worker_sums *sums, struct hr_now now,
                       struct hr_problems *ret_problems);
 
