@@ -218,7 +218,7 @@ class Region:
     def through_nginx(self, stack: contextlib.ExitStack, tools: pathlib.Path,
                       capacity: float | None = None) -> Generator:
         """The shipped recipe with this region's addresses, and a site that answers 204. It runs on the load's core.
-        With a capacity, it has the guide's local limits for that."""
+        With a capacity, it has the notes' local limits for that."""
         root = everyday.programs.debian(tools, "nginx", ["nginx"])
         folder = pathlib.Path(tempfile.mkdtemp(prefix="nginx-", dir=self.folder))
         port = lab.free_port()

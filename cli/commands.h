@@ -12,6 +12,7 @@ int hr_cmd_check(int argc, char **argv);
 int hr_cmd_config(int argc, char **argv);
 int hr_cmd_connection(int argc, char **argv);
 int hr_cmd_explain(int argc, char **argv);
+int hr_cmd_gateway(int argc, char **argv);
 int hr_cmd_incidents(int argc, char **argv);
 int hr_cmd_init(int argc, char **argv);
 int hr_cmd_limits(int argc, char **argv);

@@ -9,6 +9,7 @@ static const struct hr_command commands[] = {
     {"config", "check a node file or a limits file", hr_cmd_config},
     {"connection", NULL, hr_cmd_connection},
     {"explain", "show which limits apply to a request, and why", hr_cmd_explain},
+    {"gateway", "write a gateway's configuration for a cluster", hr_cmd_gateway},
     {"incidents", "list the faults that may have made usage inexact", hr_cmd_incidents},
     {"init", "write the files of a cluster with TLS and tokens", hr_cmd_init},
     {"limits", "show, compare or change a node's limits", hr_cmd_limits},

@@ -181,3 +181,35 @@ bool hr_certificate_new_node(const struct hr_certificate *ca, const char *node, 
     return is_made || fail(ret_problem, has_issuer ? "cannot make a certificate"
                                                    : "ca.pem and ca.key are not a certificate and its key");
 }
+
+static STACK_OF(X509) * read_chain(struct hr_file_bytes pem)
+{
+    BIO *text = BIO_new_mem_buf(pem.at, (int)pem.bytes);
+    STACK_OF(X509) *chain = sk_X509_new_null();
+    for (X509 *next; text != NULL && chain != NULL && (next = PEM_read_bio_X509(text, NULL, NULL, NULL)) != NULL;) {
+        if (sk_X509_push(chain, next) <= 0) {
+            X509_free(next);
+        }
+    }
+    BIO_free(text);
+    return chain;
+}
+
+const char *hr_certificate_fault(struct hr_file_bytes chain, const char *ca_path)
+{
+    STACK_OF(X509) *certificates = read_chain(chain);
+    X509_STORE *trusted = X509_STORE_new();
+    X509_STORE_CTX *context = X509_STORE_CTX_new();
+    const char *fault = "it or the CA is not a certificate";
+    if (sk_X509_num(certificates) > 0 && trusted != NULL && context != NULL &&
+        X509_STORE_load_file(trusted, ca_path) == 1 &&
+        X509_STORE_CTX_init(context, trusted, sk_X509_value(certificates, 0), certificates) == 1 &&
+        X509_VERIFY_PARAM_set1_host(X509_STORE_CTX_get0_param(context), HR_CERTIFICATE_SHARED_NAME, 0) == 1) {
+        fault =
+            X509_verify_cert(context) == 1 ? NULL : X509_verify_cert_error_string(X509_STORE_CTX_get_error(context));
+    }
+    X509_STORE_CTX_free(context);
+    X509_STORE_free(trusted);
+    sk_X509_pop_free(certificates, X509_free);
+    return fault;
+}

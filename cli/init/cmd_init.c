@@ -138,6 +138,9 @@ static void print_after_start(const struct hr_init_plan *plan)
     if (plan->old_node_count == 0) {
         (void)printf("\nThen try it from here:\n  headroom check --profile %s/clients/%s/check api_key=demo\n",
                      plan->folder, region);
+        (void)printf("To put a gateway before your application:\n"
+                     "  headroom gateway nginx %s --region %s --app 127.0.0.1:8080 --out gw\n",
+                     plan->folder, region);
     } else if (plan->region_count > plan->old_region_count) {
         (void)puts("\nThen give the new region its weight, and send it traffic: docs/operate/runbook/regions.md.");
     } else {

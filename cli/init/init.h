@@ -16,6 +16,7 @@
  * Thread: any. Memory: heap; the caller frees both texts of a result, also after a failure. */
 
 #define HR_CERTIFICATE_YEARS 10
+#define HR_CERTIFICATE_SHARED_NAME "headroom.internal" /* a gateway verifies all nodes by one name */
 
 /* Both as PEM. */
 struct hr_certificate {
@@ -30,6 +31,10 @@ HR_MUST bool hr_certificate_new_ca(const char *cluster, struct hr_certificate *r
 HR_MUST bool hr_certificate_new_node(const struct hr_certificate *ca, const char *node, const char *const *hosts,
                                      struct hr_file_bytes sibling, struct hr_certificate *ret_node,
                                      struct hr_problem *ret_problem);
+
+/* Verifies a chain of PEM as a gateway does: by the CA in a file, and by the shared name. Returns the reason why that
+ * fails, or NULL. */
+const char *hr_certificate_fault(struct hr_file_bytes chain, const char *ca_path);
 
 /* --- init_files.c ---
  * Init files: writes the folders of a plan's new nodes and regions, and for a new cluster its CA, secret and tokens. */

@@ -90,7 +90,7 @@ static void read_shared(struct job *job)
 static void write_new_cluster(struct job *job)
 {
     struct hr_init_writer *w = job->writer;
-    hr_init_writer_make_top(w);
+    hr_init_writer_make_top(w, "name a new one, or use --add to add nodes to its cluster");
     make_shared(job);
     static const char *const folders[] = {"nodes", "clients", "ca"};
     for (size_t i = 0; i < sizeof(folders) / sizeof(folders[0]); i++) {
@@ -143,9 +143,8 @@ static void write_certificate(struct job *job, const struct hr_init_node *node)
 {
     struct hr_init_writer *w = job->writer;
     struct hr_certificate made = {0};
-    /* A gateway verifies all nodes by one name, and the recipes use the last of these. */
     const char *hosts[HR_INIT_TLS_NAMES_MAX + 6] = {node->rpc.host, "localhost", "127.0.0.1", "::1",
-                                                    "headroom.internal"};
+                                                    HR_CERTIFICATE_SHARED_NAME};
     for (uint32_t i = 0; i < job->plan->tls_name_count; i++) {
         hosts[5 + i] = job->plan->tls_names[i].host;
     }

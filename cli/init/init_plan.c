@@ -188,7 +188,7 @@ int hr_init_plan_load(struct hr_init_plan *plan)
     (void)snprintf(path, sizeof(path), "%s/nodes", plan->folder);
     int count = scandir(path, &entries, may_be_node, versionsort), status = HR_EXIT_DONE;
     if (count < 0) {
-        return hr_cmd_fail_errno("--add needs the folder that init wrote", path);
+        return hr_cmd_fail_errno("expected the folder that init wrote", path);
     }
     struct hr_doc *shared = NULL;
     struct hr_problem problem;
@@ -203,7 +203,7 @@ int hr_init_plan_load(struct hr_init_plan *plan)
     }
     free(entries);
     hr_doc_free(shared);
-    return count > 0 ? status : hr_cmd_usage("--add needs a node's folder in %s to copy the secret from", path);
+    return count > 0 ? status : hr_cmd_usage("expected a node's folder in %s", path);
 }
 
 void hr_init_plan_deinit(struct hr_init_plan *plan)
@@ -211,6 +211,33 @@ void hr_init_plan_deinit(struct hr_init_plan *plan)
     for (uint32_t i = 0; i < plan->old_node_count; i++) {
         hr_doc_free(plan->nodes[i].settings);
     }
+}
+
+bool hr_init_plan_config(const struct hr_init_plan *plan, const struct hr_init_node *node,
+                         struct hr_node_config *ret_config, struct hr_problem *ret_problem)
+{
+    struct hr_doc *shared = NULL;
+    if (!load_shared(plan, &shared, ret_problem)) {
+        return false;
+    }
+    struct hr_file_bytes text = {NULL, 0};
+    FILE *out = open_memstream(&text.at, &text.bytes);
+    if (out != NULL) {
+        hr_init_settings_print_merged(node->settings, shared, out);
+    }
+    hr_doc_free(shared);
+
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/nodes/%s/node.yaml", plan->folder, node->name);
+    const bool is_read =
+        out != NULL && fclose(out) == 0
+            ? hr_node_config_parse((struct hr_span){text.at, text.bytes}, path, ret_config, ret_problem)
+            : hr_problem_set(ret_problem, "", "not enough memory to read the file");
+    free(text.at);
+    if (!is_read) { /* the node's own file was valid */
+        hr_problem_where(ret_problem, "%s/shared/node.yaml", plan->folder);
+    }
+    return is_read;
 }
 
 const struct hr_init_node *hr_init_plan_model(const struct hr_init_plan *plan, const struct hr_init_node *node)

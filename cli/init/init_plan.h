@@ -50,6 +50,10 @@ const char *hr_init_host_without_localhost(const char *host);
 HR_MUST int hr_init_plan_load(struct hr_init_plan *plan);
 void hr_init_plan_deinit(struct hr_init_plan *plan);
 
+/* The settings that a loaded node runs with: its node file, with shared/node.yaml merged in. */
+HR_MUST bool hr_init_plan_config(const struct hr_init_plan *plan, const struct hr_init_node *node,
+                                 struct hr_node_config *ret_config, struct hr_problem *ret_problem);
+
 /* Adds the nodes of REGION=HOST,... operands. `name` is the name of the only one, or NULL to number them. */
 HR_MUST int hr_init_plan_add(struct hr_init_plan *plan, struct hr_operands operands, const char *name);
 

@@ -200,3 +200,45 @@ struct hr_span hr_init_settings_difference(const struct hr_doc *a, const struct 
     }
     return HR_SPAN("");
 }
+
+/* --- merging --- */
+
+static bool is_map(struct value value)
+{
+    return value.node != 0 && hr_doc_kind(value.doc, value.node) == HR_DOC_MAP;
+}
+
+/* Goes no deeper than HR_DOC_DEPTH_MAX. */
+static void print_merged(struct value own, struct value shared, FILE *out) /* NOLINT(misc-no-recursion) */
+{
+    if (!is_map(own) || !is_map(shared)) {
+        const struct value chosen = shared.node != 0 ? shared : own;
+        hr_init_settings_print_value(chosen.doc, chosen.node, out);
+        return;
+    }
+
+    (void)fputc('{', out);
+    for (hr_doc_node key = hr_doc_first(own.doc, own.node); key != 0; key = hr_doc_next(own.doc, key)) {
+        if (member(shared, hr_doc_text(own.doc, key)).node == 0) {
+            print_scalar(own.doc, key, out);
+            (void)fputs(": ", out);
+            hr_init_settings_print_value(own.doc, hr_doc_value(own.doc, key), out);
+            (void)fputs(", ", out);
+        }
+    }
+    for (hr_doc_node key = hr_doc_first(shared.doc, shared.node); key != 0; key = hr_doc_next(shared.doc, key)) {
+        const struct hr_span name = hr_doc_text(shared.doc, key);
+        const bool is_replaced = hr_span_equal(name, HR_SPAN("regions"));
+        print_scalar(shared.doc, key, out);
+        (void)fputs(": ", out);
+        print_merged(is_replaced ? (struct value){0} : member(own, name), member(shared, name), out);
+        (void)fputs(", ", out);
+    }
+    (void)fputc('}', out);
+}
+
+void hr_init_settings_print_merged(const struct hr_doc *own, const struct hr_doc *shared, FILE *out)
+{
+    print_merged((struct value){own, hr_doc_root(own)},
+                 (struct value){shared, shared == NULL ? 0 : hr_doc_root(shared)}, out);
+}

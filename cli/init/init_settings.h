@@ -18,6 +18,9 @@ void hr_init_settings_print_section(const struct hr_doc *doc, const char *sectio
 /* Prints the sections that have no key that belongs to one node, such as api. */
 void hr_init_settings_print_others(const struct hr_doc *doc, FILE *out);
 
+/* Prints a node file with the keys of shared/node.yaml merged in, as the playbook does. */
+void hr_init_settings_print_merged(const struct hr_doc *own, const struct hr_doc *shared, FILE *out);
+
 /* The first section in which the settings that these two functions print differ. Empty: there is none. */
 struct hr_span hr_init_settings_difference(const struct hr_doc *a, const struct hr_doc *b);
 

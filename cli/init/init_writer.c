@@ -63,15 +63,15 @@ static bool is_empty_folder(const char *path)
     return folder != NULL && closedir(folder) == 0 && count <= 2;
 }
 
-void hr_init_writer_make_top(struct hr_init_writer *w)
+void hr_init_writer_make_top(struct hr_init_writer *w, const char *advice)
 {
     if (access(w->top, F_OK) != 0) {
         char *path = strdup(w->top);
         note_made(w, path, path != NULL && mkdir(path, 0700) == 0);
     } else if (!is_empty_folder(w->top)) {
-        w->has_failed = !hr_problem_set(&w->problem, w->top,
-                                        "this exists and is not an empty folder; name a new one, or use --add to "
-                                        "add nodes to its cluster");
+        w->has_failed = true;
+        hr_problem_what(&w->problem, "this exists and is not an empty folder; %s", advice);
+        hr_problem_where(&w->problem, "%s", w->top);
     }
 }
 

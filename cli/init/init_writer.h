@@ -1,5 +1,5 @@
-/* Init writer: makes the files and folders of `headroom init`. It replaces no file. The first error sticks and makes
- * all later calls do nothing, and then hr_init_writer_close removes all that was made.
+/* Init writer: makes the files and folders of `headroom init` and `headroom gateway`. It replaces no file. The first
+ * error sticks and makes all later calls do nothing, and then hr_init_writer_close removes all that was made.
  *
  * Thread: the main one. Memory: heap, until it is closed. */
 #ifndef HR_CLI_INIT_INIT_WRITER_H
@@ -17,7 +17,7 @@
 
 /* Zero all but `top` to begin. */
 struct hr_init_writer {
-    const char *top; /* the cluster's folder */
+    const char *top; /* the folder that holds all others */
     bool has_failed;
     struct hr_problem problem;
     char folder[PATH_MAX]; /* the current one, where files are read and written */
@@ -28,8 +28,8 @@ struct hr_init_writer {
 /* Fails with errno. */
 void hr_init_writer_fail(struct hr_init_writer *w, const char *what, const char *path);
 
-/* Makes the cluster's folder, unless it exists and is empty. */
-void hr_init_writer_make_top(struct hr_init_writer *w);
+/* Makes the top folder, unless it exists and is empty. `advice` ends the error if it is in use. */
+void hr_init_writer_make_top(struct hr_init_writer *w, const char *advice);
 
 /* Goes to TOP/FOLDER/NAME. Either may be empty. */
 void hr_init_writer_go_to(struct hr_init_writer *w, const char *folder, const char *name);

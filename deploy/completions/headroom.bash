@@ -20,6 +20,7 @@ _headroom_options() {
     reload) echo "--config --all --region $ask $common" ;;
     explain) echo "--limits --cost --full-path --max-wait $ask $common" ;;
     reset) echo "--limits $ask $common" ;;
+    gateway) echo "--region --app --out --listen --fail --capacity $common" ;;
     init) echo "--name --add --as --data --layout --listen --tls-name $common" ;;
     local) echo "--regions --nodes --limits --envoy-config --data --wan-delay --json $common" ;;
     members) echo "--all --partitions $ask $common" ;;
@@ -40,7 +41,8 @@ _headroom_options() {
 
 _headroom() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command=${COMP_WORDS[1]}
-    local commands='audit backup bench charge check config explain incidents init limits lists local members override'
+    local commands='audit backup bench charge check config explain gateway incidents init limits lists local members'
+    commands+=' override'
     commands+=' peek refund region release reload renew replay report reset restore signals status test token top usage'
     COMPREPLY=()
     if [ "$COMP_CWORD" -eq 1 ]; then
@@ -59,6 +61,10 @@ _headroom() {
         mapfile -t COMPREPLY < <(compgen -W 'spread single-owner' -- "$word")
         return
         ;;
+    --fail)
+        mapfile -t COMPREPLY < <(compgen -W 'open closed' -- "$word")
+        return
+        ;;
     --format)
         mapfile -t COMPREPLY < <(compgen -W 'jsonl combined' -- "$word")
         return
@@ -68,7 +74,7 @@ _headroom() {
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
         return
         ;;
-    --data | --envoy-config | --profile)
+    --data | --envoy-config | --out | --profile)
         mapfile -t COMPREPLY < <(compgen -d -- "$word")
         return
         ;;
@@ -111,6 +117,10 @@ _headroom() {
         else
             mapfile -t COMPREPLY < <(compgen -f -- "$word")
         fi
+        ;;
+    gateway:*)
+        [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W 'nginx envoy traefik caddy haproxy' -- "$word")
+        [ "$COMP_CWORD" -ne 3 ] || mapfile -t COMPREPLY < <(compgen -d -- "$word")
         ;;
     init:*) [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -d -- "$word") ;;
     backup:* | restore:* | replay:* | test:*) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;

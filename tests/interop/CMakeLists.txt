@@ -14,6 +14,7 @@ string(JOIN , caddy Caddy.test_limit Caddy.test_evasion Caddy.test_headers Caddy
        Caddy.test_authentication_after_the_check_holds Caddy.test_missing_token)
 headroom_divide(gateways caddy_case=${caddy} nginx_case=Nginx.test_limit,NginxFlood
                 NginxLua CaddyCurrent HAProxy Traefik)
+headroom_divide(gateway_command case=Common)
 headroom_divide(dashboard case=Dashboard.test_one_node_shows_its_whole_region Support)
 headroom_divide(envoy case=Envoy.test_two_regions)
 headroom_divide(ext_authz case=Istio.test_limit,EnvoyGateway.test_limit)

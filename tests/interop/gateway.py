@@ -198,14 +198,14 @@ def changes_of(diff):
 
 
 def local_limits(capacity, total_capacity=None):
-    """The guide's change to nginx.conf for floods, scaled to so many checks a second. total_capacity: another scale for
+    """The notes' change to nginx.conf for floods, scaled to so many checks a second. total_capacity: another scale for
     the total rate, so that a test can reach one bound at a time."""
     def scale(line):
         factor = (total_capacity if total_capacity and "headroom_all" in line else capacity) / 4000
         return re.sub(r"(rate=|burst=|max_conns=)(\d+)",
                       lambda found: f"{found[1]}{max(round(int(found[2]) * factor), 1)}", line)
 
-    diff = re.search(r"## In a flood.*?```diff\n(.*?)```", (DOCS / "guides/gateways.md").read_text(), re.DOTALL)[1]
+    diff = re.search(r"# Local rate limits.*?```diff\n(.*?)```", (RECIPES / "README.md").read_text(), re.DOTALL)[1]
     return changes_of("".join(map(scale, diff.splitlines(keepends=True))))
 
 

@@ -383,7 +383,7 @@ class Nginx(Recipe, unittest.TestCase):
 
 
 class NginxFlood(Fixtures, unittest.TestCase):
-    """The guide's change for floods, with one check under way for each `server` line."""
+    """The notes' change for floods, with one check under way for each `server` line."""
     RECIPE, MODULES, start = Nginx.RECIPE, Nginx.MODULES, Nginx.start
 
     def check_busy_then_dead(self, change, places):
@@ -514,7 +514,7 @@ class NginxLua(LuaModule, Nginx):
     def local_limits(capacity, total_capacity):
         changed = "".join(gateway.local_limits(capacity, total_capacity).values())
         caller, key_zone, total_zone, *limits = re.findall(r"(?m)^(?:map \$http_x_api_key| *limit_req).*\n", changed)
-        check = re.search(r"`(access_by_lua_block \{.*?)`", (gateway.DOCS / "guides/gateways.md").read_text())[1]
+        check = re.search(r"`(access_by_lua_block \{.*?)`", (gateway.RECIPES / "README.md").read_text())[1]
         return before("# Headroom behind", caller + key_zone + total_zone) | {
             "server_rewrite_by_lua_block { headroom:access() }": "".join(limits) + check}
 

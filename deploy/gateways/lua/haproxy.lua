@@ -3,6 +3,7 @@
 -- txn.ratelimit_policy. If the balancer at ADDRESS reports that no node has decided, it sets txn.headroom_down. If the
 -- call does not even reach the balancer, which clients can bring about, it sets nothing.
 local TIMEOUT_MS = 20000 -- longer than the balancer needs to try every node
+local timeout_ms = tonumber(os.getenv("HEADROOM_TIMEOUT_MS") or TIMEOUT_MS)
 
 local SHOWN = {"content-type", "retry-after", "ratelimit", "ratelimit-policy", "x-ratelimit-limit",
                "x-ratelimit-remaining", "x-ratelimit-reset", "access-control-allow-origin",
@@ -55,7 +56,7 @@ end
 
 core.register_action("headroom", {"http-req"}, function(txn, address, names)
     local response = core.httpclient():get{
-        url = "http://" .. address .. "/v1/auth", headers = headers_for(txn, names), timeout = TIMEOUT_MS}
+        url = "http://" .. address .. "/v1/auth", headers = headers_for(txn, names), timeout = timeout_ms}
     if not response or not response.status or response.status < 200 then
         return
     end

@@ -4,3 +4,6 @@ headroom_divide(status case=Cluster.test_a_new_cluster_is_healthy_and_the_manual
 headroom_scripts(cli ARGUMENTS $<TARGET_FILE:headroom> "${PROJECT_SOURCE_DIR}")
 headroom_label(region cli/init_case cli/readme cli/reload_all cli/status_case)
 headroom_label("region;slow" cli/init cli/local cli/runbook cli/status)
+
+add_executable(print_recipe print_recipe.c)
+target_link_libraries(print_recipe PRIVATE hr_command)

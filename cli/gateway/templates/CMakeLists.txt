@@ -1,0 +1,16 @@
+# The library `gateway_templates`: each template as an array, so that the command needs no installed file.
+set(embed "${PROJECT_SOURCE_DIR}/cmake/embed.cmake")
+file(GLOB templates CONFIGURE_DEPENDS *.in)
+
+add_library(gateway_templates STATIC)
+set_target_properties(gateway_templates PROPERTIES EXPORT_COMPILE_COMMANDS OFF)
+foreach(path IN LISTS templates ITEMS "${PROJECT_SOURCE_DIR}/deploy/gateways/lua/haproxy.lua")
+  cmake_path(GET path FILENAME name)
+  string(TOLOWER "hr_${name}" array)
+  string(MAKE_C_IDENTIFIER "${array}" array)
+  add_custom_command(OUTPUT ${array}.c
+    COMMAND "${CMAKE_COMMAND}" -DNAME=${array} "-DFROM=${path}" -DTO=${array}.c -P "${embed}"
+    DEPENDS "${path}" "${embed}"
+    VERBATIM)
+  target_sources(gateway_templates PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/${array}.c")
+endforeach()
