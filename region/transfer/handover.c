@@ -184,24 +184,46 @@ static uint64_t partitions_per_tick(const struct hr_holdings *holdings)
     return 1 + (uint64_t)CELLS_PER_TICK * HR_PARTITIONS / cells;
 }
 
+static bool may_drop(const struct hr_handover *handover, uint32_t p)
+{
+    return (handover->hand.holdings->parts[p] & HR_PART_DROPPED) != 0 && !hr_recovery_keeps(&handover->recovery, p);
+}
+
+/* False: some counters cannot be dropped yet. */
+static bool drop(struct hr_handover *handover, uint32_t p, struct hr_now now)
+{
+    const struct hr_ownership_replies *replies = &handover->hand.replies;
+    const bool is_dropped = hr_holdings_drop(handover->hand.holdings, p, now);
+    if (is_dropped && replies->drop != NULL) {
+        replies->drop(replies->user, p);
+    }
+    return is_dropped;
+}
+
 static void drop_some(struct hr_handover *handover, struct hr_now now)
 {
     struct hr_holdings *holdings = handover->hand.holdings;
-    const struct hr_ownership_replies *replies = &handover->hand.replies;
     uint64_t tries = holdings->dropped > 0 ? partitions_per_tick(holdings) : 0;
     tries = hr_min(tries, DROPS_MAX);
     for (uint32_t i = 0, dropped = 0; i < HR_PARTITIONS && tries > 0 && dropped < DROPPED_COUNTERS_MAX; i++) {
         uint32_t p = handover->drop_at++ % HR_PARTITIONS;
-        if (!(holdings->parts[p] & HR_PART_DROPPED) || hr_recovery_keeps(&handover->recovery, p)) {
+        if (!may_drop(handover, p)) {
             continue;
         }
         const struct hr_limiter *limiter = hr_holdings_limiter(holdings, p);
         const uint32_t before = hr_limiter_usage(limiter).counters;
         tries--;
-        if (hr_holdings_drop(holdings, p, now) && replies->drop != NULL) {
-            replies->drop(replies->user, p);
-        }
+        (void)drop(handover, p, now);
         dropped += before - hr_limiter_usage(limiter).counters;
+    }
+}
+
+void hr_handover_drop_leftovers(struct hr_handover *handover, struct hr_now now)
+{
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        if (may_drop(handover, p) && !drop(handover, p, now)) {
+            return; /* the ticks drop the rest */
+        }
     }
 }
 

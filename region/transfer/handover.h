@@ -64,6 +64,10 @@ void hr_handover_review(struct hr_handover *handover);
 void hr_handover_receive(struct hr_handover *handover, const struct hr_peer *peer, struct hr_span body,
                          struct hr_now now);
 
+/* At the start after a clean stop: drops what the node had handed over. Once it has a role again, those outdated
+ * counters would be merged after a crash, and undo refunds. */
+void hr_handover_drop_leftovers(struct hr_handover *handover, struct hr_now now);
+
 /* Background work, once a tick: drops some partitions in which this node has no role, and paces recovery. */
 void hr_handover_tick(struct hr_handover *handover, struct hr_now now);
 
