@@ -48,20 +48,61 @@ func parseEndpoint(text string) (*endpoint, error) {
 
 func (e *endpoint) String() string { return net.JoinHostPort(e.host, strconv.Itoa(int(e.port))) }
 
-// dial connects to one of the host's addresses. It returns the socket, and the stream that runs over it.
+// dialed is the outcome of one attempt to connect.
+type dialed struct {
+	socket *socket
+	stream net.Conn
+	err    error
+}
+
+// dial tries the host's addresses in turn. It returns the first socket that is ready, and the stream that runs over it.
+// An attempt that is silent goes on beside the next, because its node may only be slow. The next may be at the same
+// address, where a load balancer chooses another node.
 func (e *endpoint) dial(ctx context.Context, cfg *Config) (*socket, net.Conn, error) {
-	var tcp net.Conn
 	addresses, err := e.resolve(ctx, cfg)
-	for tried, i := range rand.Perm(len(addresses)) {
-		ctx, cancel := ctx, func() {}
-		if tried < len(addresses)-1 {
-			ctx, cancel = withTimeout(ctx, cfg.patience(), nil)
-		}
-		tcp, err = new(net.Dialer).DialContext(ctx, "tcp", netip.AddrPortFrom(addresses[i], e.port).String())
-		if cancel(); err == nil {
-			break
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	order, outcomes := rand.Perm(len(addresses)), make(chan dialed)
+	for begun, failed := 0, 0; ctx.Err() == nil; {
+		go e.attempt(ctx, cfg, addresses[order[begun%len(order)]], outcomes)
+		begun++
+		turn, endTurn := withTimeout(ctx, cfg.patience(), nil)
+		for turn.Err() == nil {
+			select {
+			case <-turn.Done():
+			case outcome := <-outcomes:
+				if outcome.err == nil {
+					return outcome.socket, outcome.stream, nil
+				}
+				failed++
+				if begun < len(order) {
+					endTurn()
+				} else if failed == begun {
+					return nil, nil, outcome.err
+				}
+			}
 		}
 	}
+	return nil, nil, ctx.Err()
+}
+
+// attempt connects, and closes the connection if the dial has ended meanwhile.
+func (e *endpoint) attempt(ctx context.Context, cfg *Config, address netip.Addr, outcomes chan<- dialed) {
+	socket, stream, err := e.connect(ctx, cfg, address)
+	select {
+	case outcomes <- dialed{socket, stream, err}:
+	case <-ctx.Done():
+		if err == nil {
+			socket.Close()
+		}
+	}
+}
+
+func (e *endpoint) connect(ctx context.Context, cfg *Config, address netip.Addr) (*socket, net.Conn, error) {
+	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", netip.AddrPortFrom(address, e.port).String())
 	if err != nil {
 		return nil, nil, err
 	}

@@ -10,6 +10,7 @@ from . import _methods, _overrides
 from ._admission import Admission, Amounts, Estimate, Wait
 from ._clocks import LoopClock, LoopClocks
 from ._decision import Decision
+from ._dial import dial
 from ._errors import Denied
 from ._failover import Exchange, Failover, Options, Steps
 from ._lease import Lease
@@ -331,21 +332,11 @@ class _Connection(asyncio.Protocol):
                 with contextlib.suppress(TimeoutError):
                     async with self._clock.timeout(host.patience(core.timeout)):
                         await asyncio.wrap_future(lookup)
-            *others, last = host.addresses()
-            for address in others:
-                with contextlib.suppress(OSError):
-                    await self._connect(core, node, address, core.patience)
-                    break
-            else:
-                await self._connect(core, node, last, core.timeout)
+            async with self._clock.timeout(core.timeout):
+                await dial(self, core, node, host.addresses(), self._clock)
             await self._loop.create_future()
         except OSError as problem:
             self._end(problem)
-
-    async def _connect(self, core: Failover, node: Address, host: str, timeout: float) -> None:
-        async with self._clock.timeout(timeout):
-            await self._loop.create_connection(lambda: self, host, node.port, ssl=core.tls,
-                                               server_hostname=node.host if core.tls else None)
 
     def _send(self, exchanges: Collection[Exchange]) -> None:
         if self._transport and not self._transport.is_closing():  # Else it is not open yet, or about to end.

@@ -3,15 +3,11 @@ package headroom;
 import headroom.Exchange.Outcome;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
-import java.net.InetAddress;
-import java.net.InetSocketAddress;
 import java.net.StandardSocketOptions;
 import java.nio.ByteBuffer;
 import java.nio.channels.SelectionKey;
 import java.nio.channels.SocketChannel;
 import java.util.ArrayDeque;
-import java.util.ArrayList;
-import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -27,40 +23,30 @@ final class Connection {
     private static final String SILENCE = "did not answer in time";
 
     private final EventLoop loop;
-    private final Endpoint endpoint;
+    private final Dialer dialer;
     private final Settings settings;
     private final long openedMs;
 
     private final Map<Long, Exchange> waiting = new HashMap<>();
     private final Queue<Exchange> unsent = new ArrayDeque<>();
     private long lastMsgid;
-    private ByteBuffer input = ByteBuffer.allocate(2 * Transport.READ_BYTES);
+    private ByteBuffer input;
     private ByteBuffer output = ByteBuffer.allocate(0);
 
-    private final List<InetAddress> untried = new ArrayList<>();
-    private SocketChannel channel;
     private SelectionKey key;
-    /** It is null until TCP has connected. */
+    /** It is null until the connection is established. */
     private Transport transport;
-    private boolean established;
     private boolean ended;
-    private long dialedMs;
     private long heardMs;
 
     Connection(EventLoop loop, Endpoint endpoint, Settings settings) {
         this.loop = loop;
-        this.endpoint = endpoint;
         this.settings = settings;
         openedMs = loop.waitedMs();
         loop.add(this);
         authenticate();
-        endpoint.resolve(settings.patienceMs() / 4).whenCompleteAsync((addresses, error) -> {
-            if (error == null) {
-                untried.addAll(addresses);
-                Collections.shuffle(untried);
-            }
-            dialNext(error == null ? "the host has no address" : error.toString());
-        }, loop);
+        dialer = new Dialer(loop, endpoint, settings, this);
+        dialer.start();
     }
 
     /** Sends the token, if any. Nobody waits for the answer: a refusal shows in the calls that follow. */
@@ -83,48 +69,27 @@ final class Connection {
     }
 
     boolean isWaiting() {
-        return !established || !waiting.isEmpty();
+        return transport == null || !waiting.isEmpty();
     }
 
     boolean hasEnded() {
         return ended;
     }
 
-    private void dialNext(String lastProblem) {
-        if (ended || untried.isEmpty()) {
-            end(lastProblem);
-            return;
-        }
-        closeChannel();
-        dialedMs = loop.waitedMs();
-        InetSocketAddress address = new InetSocketAddress(untried.remove(0), endpoint.port);
-        try {
-            channel = SocketChannel.open();
-            channel.configureBlocking(false);
-            channel.setOption(StandardSocketOptions.TCP_NODELAY, true);
-            key = loop.register(channel, this);
-            if (channel.connect(address)) {
-                onSelected();
-            }
-        } catch (IOException | UnsupportedOperationException | IllegalArgumentException e) { // As without IPv6.
-            dialNext(e.toString());
-        }
+    /** Takes the socket over from the dialer, with what that has read beyond the handshake. */
+    void establish(Transport ready, SelectionKey itsKey, ByteBuffer received) {
+        transport = ready;
+        input = received;
+        key = itsKey;
+        key.attach((Runnable) this::onSelected);
+        heardMs = loop.waitedMs();
     }
 
-    void onSelected() {
+    private void onSelected() {
         try {
-            if (transport != null) {
-                read();
-            } else if (channel.finishConnect()) {
-                transport = settings.tls() == null
-                        ? new Transport(channel) : new TlsTransport(channel, settings.tls(), endpoint);
-            }
+            read();
         } catch (IOException e) {
-            if (transport == null) {
-                dialNext(e.toString());
-            } else {
-                end(e.toString());
-            }
+            end(e.toString());
         }
     }
 
@@ -158,11 +123,7 @@ final class Connection {
         }
         try {
             boolean written = transport.write(output);
-            if (!established && transport.isReady()) {
-                established = true;
-                heardMs = loop.waitedMs();
-            }
-            while (established && written && !output.hasRemaining() && !unsent.isEmpty()) {
+            while (written && !output.hasRemaining() && !unsent.isEmpty()) {
                 output = nextBatch();
                 written = transport.write(output);
             }
@@ -193,7 +154,7 @@ final class Connection {
         long now = loop.waitedMs();
         for (Exchange exchange : List.copyOf(waiting.values())) {
             boolean silent = now - Math.max(exchange.startedMs, heardMs) >= exchange.patienceMs;
-            if (silent && established) {
+            if (silent && transport != null) {
                 end(Outcome.SILENT, SILENCE);
                 return;
             } else if (silent) { // It goes on connecting, for later calls.
@@ -203,10 +164,10 @@ final class Connection {
             }
         }
         unsent.removeIf(exchange -> exchange.outcome != null);
-        if (!established && now - openedMs >= settings.checkTimeoutMs()) {
+        if (transport == null && now - openedMs >= settings.checkTimeoutMs()) {
             end(Outcome.SILENT, SILENCE);
-        } else if (transport == null && !untried.isEmpty() && now - dialedMs >= settings.patienceMs()) {
-            dialNext(SILENCE);
+        } else {
+            dialer.onTick();
         }
     }
 
@@ -224,15 +185,17 @@ final class Connection {
 
     private void end(Outcome outcome, String problem) {
         ended = true;
-        closeChannel();
+        dialer.close();
+        if (transport != null && transport.channel.isOpen()) {
+            closeChannel();
+        }
         unsent.clear();
         List.copyOf(waiting.values()).forEach(exchange -> finish(exchange, outcome, problem));
     }
 
     private void closeChannel() {
-        try (SocketChannel closing = channel) {
-            channel = null;
-            if (closing != null && !waiting.isEmpty()) {
+        try (SocketChannel closing = transport.channel) {
+            if (!waiting.isEmpty()) {
                 // After a reset, a stalled node drops the requests that it has not read.
                 closing.setOption(StandardSocketOptions.SO_LINGER, 0);
             }

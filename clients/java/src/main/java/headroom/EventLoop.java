@@ -64,8 +64,8 @@ final class EventLoop implements Executor {
         connections.add(connection);
     }
 
-    SelectionKey register(SocketChannel channel, Connection connection) throws IOException {
-        return channel.register(selector, SelectionKey.OP_CONNECT, connection);
+    SelectionKey register(SocketChannel channel, Runnable onSelected) throws IOException {
+        return channel.register(selector, SelectionKey.OP_CONNECT, onSelected);
     }
 
     private void run() {
@@ -94,7 +94,11 @@ final class EventLoop implements Executor {
         waitedMs += Math.min(now - lastRoundAt, 2 * tickMs);
         lastRoundAt = now;
 
-        selector.selectedKeys().forEach(key -> ((Connection) key.attachment()).onSelected());
+        for (SelectionKey key : selector.selectedKeys()) {
+            if (key.isValid()) { // An attempt to connect that succeeds closes the others.
+                ((Runnable) key.attachment()).run();
+            }
+        }
         selector.selectedKeys().clear();
         if (waitedMs >= nextTickMs) {
             nextTickMs = waitedMs + tickMs;
