@@ -8,8 +8,9 @@ import os
 import socket
 import threading
 import time
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import Future
 from typing import Concatenate, ParamSpec, Self, TypeVar, Unpack
 
 from . import _methods, _overrides
@@ -50,6 +51,9 @@ class Client:
         self._active = {node: set[Exchange]() for node in self._core.nodes}  # Those that have a socket.
         # The process id of each handshake that is under way, since those from before a fork never end.
         self._handshakes = {node: list[int]() for node in self._core.nodes}
+        self._handshakes_resume_at = dict.fromkeys(self._core.nodes, time.monotonic())
+        # The calls that wait for a connection, oldest first, by process id and node.
+        self._waiters = defaultdict[tuple[int, Address], deque[Future[_Connection]]](deque)
         self._completed = dict.fromkeys(self._core.nodes, 0)  # Connects and exchanges.
         self._hosts = {node: Host(node.host) for node in self._core.nodes}
 
@@ -103,8 +107,7 @@ class Client:
     def close(self) -> None:
         """Closes the idle connections. A later call opens a new one."""
         for node in self._idle:
-            while connection := self._take_idle(node):
-                connection.socket.close()
+            self._discard_idle(node)
 
     def __enter__(self) -> Self:
         return self
@@ -162,12 +165,14 @@ class Client:
         try:
             connection = self._connection_for(step, time_left)
             connection.carry_out(step, time_left)
-            self._idle[step.node].append(connection)
+            self._give_back(step.node, connection)
             self._completed[step.node] += 1
         except OSError as problem:
             step.problem = problem
             if isinstance(problem, TimeoutError):
                 clock.has_waited(wait)
+                if step.sent:  # A load balancer may have forgotten the others too, and each would cost an attempt.
+                    self._discard_idle(step.node)
         finally:
             self._active[step.node].discard(step)
 
@@ -193,13 +198,18 @@ class Client:
         """If a crowd of callers made their TLS handshakes at once, all would be late, and fail open."""
         node, pid, silence = exchange.node, os.getpid(), 0.0
         if not self._may_connect(node):
-            connection, silence = self._await_turn(node, time_left())
+            connection, silence = self._await_turn(exchange, time_left())
             if connection:
                 return connection
         self._handshakes[node].append(pid)
         exchange.patience -= silence
+        completed = self._completed[node]
         try:
             connection = _Connection(self._core, self._hosts[node], exchange, time_left)
+        except TimeoutError:
+            if self._completed[node] != completed:  # Other connections work, so the retry waits for one of those.
+                self._handshakes_resume_at[node] = time.monotonic() + self._core.patience / 2
+            raise
         finally:
             exchange.patience += silence
             self._handshakes[node].remove(pid)
@@ -207,22 +217,60 @@ class Client:
         return connection
 
     def _may_connect(self, node: Address) -> bool:
+        if time.monotonic() < self._handshakes_resume_at[node]:
+            return False
         return not self._core.tls or self._handshakes[node].count(os.getpid()) < HANDSHAKES_MAX
 
-    def _await_turn(self, node: Address, silence_max: float) -> "tuple[_Connection | None, float]":
+    def _await_turn(self, exchange: Exchange, silence_max: float) -> "tuple[_Connection | None, float]":
         """Returns the connection of another call, or None when this one may connect, and for how long the node has
-        been silent. Only that time counts against the deadline."""
-        connection, silence, pause = None, 0.0, POLL_PAUSE_MIN
-        while not connection and not self._may_connect(node):
-            if silence >= silence_max:
-                raise TimeoutError
-            completed = self._completed[node]
-            time.sleep(pause)
-            connection = self._take_idle(node)
-            silence = silence + pause if self._completed[node] == completed else 0.0
-            pause = min(2 * pause, POLL_PAUSE_MAX)
-        _clock.get().has_waited(silence)
+        been silent. The whole wait counts against the deadline, but only the silence against the attempt."""
+        node, clock, waited = exchange.node, _clock.get(), CallClock(self._core.patience)
+        wait_max, silence, pause = exchange.deadline - clock(), 0.0, POLL_PAUSE_MIN
+        with self._in_queue(node) as offer:
+            while not (offer.done() or self._may_connect(node)) and silence < silence_max and waited() < wait_max:
+                completed = self._completed[node]
+                try:
+                    offer.result(pause)
+                except TimeoutError:
+                    if idle := self._take_idle(node):  # It came back before this call was in the queue.
+                        self._give_back(node, idle)
+                    silence = silence + pause if self._completed[node] == completed else 0.0
+                pause = min(2 * pause, POLL_PAUSE_MAX)
+        connection = None if offer.cancelled() else offer.result()
+        if not connection and (silence >= silence_max or waited() >= wait_max):
+            clock.has_waited(max(0.0, waited() - silence_max))  # The caller counts the rest.
+            raise TimeoutError
+        clock.has_waited(max(silence, waited()))
         return connection, silence
+
+    @contextlib.contextmanager
+    def _in_queue(self, node: Address) -> "Iterator[Future[_Connection]]":
+        """The future ends up cancelled, unless another call has offered its connection."""
+        offer, waiters = Future[_Connection](), self._waiters[os.getpid(), node]
+        waiters.append(offer)
+        try:
+            yield offer
+        finally:
+            if offer.cancel():
+                with contextlib.suppress(ValueError):
+                    waiters.remove(offer)
+
+    def _give_back(self, node: Address, connection: "_Connection") -> None:
+        """Calls that wait come first. Otherwise a thread that calls in a loop would keep the connection."""
+        waiters = self._waiters[os.getpid(), node]
+        while waiters:
+            try:
+                offer = waiters.popleft()
+            except IndexError:  # Another thread was first.
+                break
+            if offer.set_running_or_notify_cancel():
+                offer.set_result(connection)
+                return
+        self._idle[node].append(connection)
+
+    def _discard_idle(self, node: Address) -> None:
+        while connection := self._take_idle(node):
+            connection.socket.close()
 
     def _take_idle(self, node: Address) -> "_Connection | None":
         while True:
