@@ -15,14 +15,27 @@
     <project.build.outputTimestamp>2000-01-01T00:00:00Z</project.build.outputTimestamp>
     <!-- -Dheadroom.target=FOLDER builds outside the source tree. -->
     <headroom.target>${project.basedir}/target</headroom.target>
+    <spring-boot.version>3.5.16</spring-boot.version>
+    <spring-gateway.version>4.3.0</spring-gateway.version>
   </properties>
+
+  <profiles>
+    <!-- Only for running tests. The classes are always compiled against Spring Boot 3, as the one jar is. -->
+    <profile>
+      <id>boot4</id>
+      <properties>
+        <spring-boot.version>4.2.0</spring-boot.version>
+        <spring-gateway.version>5.1.0</spring-gateway.version>
+      </properties>
+    </profile>
+  </profiles>
 
   <dependencyManagement>
     <dependencies>
       <dependency>
         <groupId>org.springframework.boot</groupId>
         <artifactId>spring-boot-dependencies</artifactId>
-        <version>3.5.16</version>
+        <version>${spring-boot.version}</version>
         <type>pom</type>
         <scope>import</scope>
       </dependency>
@@ -60,7 +73,7 @@
     <dependency>
       <groupId>org.springframework.cloud</groupId>
       <artifactId>spring-cloud-starter-gateway-server-webflux</artifactId>
-      <version>4.3.0</version>
+      <version>${spring-gateway.version}</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
@@ -120,6 +133,9 @@
         <configuration>
           <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</argLine>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
+          <systemPropertyVariables>
+            <spring-boot.version>${spring-boot.version}</spring-boot.version>
+          </systemPropertyVariables>
         </configuration>
       </plugin>
       <plugin>

@@ -58,10 +58,17 @@ public final class Lease implements AutoCloseable {
     /** Frees the slots once. It waits no longer than for one node; during a failover it goes on in the background. */
     @Override
     public void close() {
-        CompletableFuture<Void> release = release();
-        if (!release.isDone()) {
-            release.copy().completeOnTimeout(null, client.settings.patienceMs(), TimeUnit.MILLISECONDS).join();
-        }
+        withPatience(release()).join();
+    }
+
+    /** As {@link #close}, without blocking. */
+    public CompletableFuture<Void> closeAsync() {
+        CompletableFuture<Void> closed = withPatience(release());
+        return closed.isDone() ? closed : closed.thenRunAsync(() -> { }, Threads.CALLBACKS);
+    }
+
+    private CompletableFuture<Void> withPatience(CompletableFuture<Void> release) {
+        return release.copy().completeOnTimeout(null, client.settings.patienceMs(), TimeUnit.MILLISECONDS);
     }
 
     private synchronized CompletableFuture<Void> release() {

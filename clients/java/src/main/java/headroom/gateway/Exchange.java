@@ -8,6 +8,7 @@ import headroom.http.Refusal;
 import headroom.http.Reply;
 import headroom.http.Route;
 import java.net.InetSocketAddress;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -18,6 +19,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicReference;
+import org.springframework.cloud.gateway.filter.GatewayFilterChain;
 import org.springframework.cloud.gateway.filter.ratelimit.RateLimiter.Response;
 import org.springframework.http.HttpStatus;
 import org.springframework.http.HttpStatusCode;
@@ -41,6 +43,9 @@ final class Exchange {
     private record Admitted(Map<String, String> identity, Route route) {
     }
 
+    /** As it was before the gateway's filters. */
+    final ServerWebExchange unfiltered;
+
     private final ServerHttpRequest request;
     private final ServerHttpResponse response;
     private final GatewayRefusalHook hook;
@@ -48,10 +53,12 @@ final class Exchange {
     private final Set<Admitted> admitted = ConcurrentHashMap.newKeySet();
     private volatile CompletableFuture<?> lastCheck = CompletableFuture.completedFuture(null);
     private volatile Reply reply;
+    private volatile Scheduler eventLoop;
     private boolean hasEnded;
 
     private Exchange(ServerWebExchange web, GatewayRefusalHook hook) {
         this.hook = hook;
+        unfiltered = web;
         request = web.getRequest();
         response = web.getResponse();
     }
@@ -67,16 +74,30 @@ final class Exchange {
                 .contextWrite(context -> context.put(Exchange.class, exchange));
     }
 
+    /** The first of the gateway's filters. */
+    static Mono<Void> releaseBeforeLastBytes(ServerWebExchange web, GatewayFilterChain chain) {
+        return Mono.deferContextual(context -> {
+            Exchange exchange = context.getOrDefault(Exchange.class, null);
+            if (exchange == null) {
+                return chain.filter(web);
+            }
+            return new ReleasingResponse(web.getResponse(), exchange.admission, () -> exchange.eventLoop)
+                    .filter(web, chain);
+        });
+    }
+
     /** A request that a Retry filter sends through the limiter again has paid already. */
-    synchronized Mono<Response> check(Gate gate, Map<String, String> identity, Route route) {
+    synchronized Mono<Response> check(Gate gate, ServerHttpRequest filtered, Map<String, String> identity,
+            Route route) {
         if (hasEnded || admitted.contains(new Admitted(identity, route))) {
             return Mono.just(new Response(!hasEnded, Map.of()));
         }
-        CompletableFuture<Optional<Refusal>> check = gate.check(read(), identity, route, admission);
+        eventLoop = findEventLoop();
+        CompletableFuture<Optional<Refusal>> check = gate.check(read(filtered), identity, route, admission);
         lastCheck = check;
         Mono<Optional<Refusal>> verdict = Mono.fromFuture(check, true)
-                .delayUntil(refusal -> refusal.map(one -> askHook(gate, one)).orElseGet(Mono::empty));
-        return verdict.publishOn(eventLoop()).map(refusal -> {
+                .delayUntil(refusal -> refusal.map(one -> askHook(gate, filtered, one)).orElseGet(Mono::empty));
+        return verdict.publishOn(eventLoop).map(refusal -> {
             if (refusal.isEmpty()) {
                 admitted.add(new Admitted(identity, route));
             } else if (reply == null && refusal.get().status() != HttpStatus.TOO_MANY_REQUESTS.value()) {
@@ -84,18 +105,19 @@ final class Exchange {
                 response.beforeCommit(() -> Mono.fromRunnable(() -> response.setRawStatusCode(refusal.get().status())));
             }
             Map<String, String> headers = refusal.map(Refusal::headers).orElseGet(admission::headers);
-            headers.keySet().forEach(response.getHeaders()::remove); // Those of an earlier check.
+            // This drops those of an earlier check. HttpHeaders.remove has another signature in Spring 7.
+            headers.keySet().forEach(name -> response.getHeaders().put(name, new ArrayList<>()));
             return new Response(refusal.isEmpty(), headers);
         });
     }
 
     /** Keeps the hook's reply, if it gives one. It never fails. */
-    private Mono<Void> askHook(Gate gate, Refusal refusal) {
+    private Mono<Void> askHook(Gate gate, ServerHttpRequest filtered, Refusal refusal) {
         Optional<Decision> decision = refusal.decisionForHook();
         if (hook == null || decision.isEmpty()) {
             return Mono.empty();
         }
-        return Mono.defer(() -> hook.onRefusal(decision.get(), request)).subscribeOn(eventLoop()).doOnNext(own -> {
+        return Mono.defer(() -> hook.onRefusal(decision.get(), filtered)).subscribeOn(eventLoop).doOnNext(own -> {
             reply = own;
             admission.noteReplaced(refusal);
         }).doOnError(gate::warnOfHook).onErrorComplete().then();
@@ -110,7 +132,7 @@ final class Exchange {
     }
 
     /** A refusal that another thread sends can leave the connection's next request unanswered. */
-    private Scheduler eventLoop() {
+    private Scheduler findEventLoop() {
         AtomicReference<Executor> loop = new AtomicReference<>();
         HttpServerRequest received = ServerHttpRequestDecorator.getNativeRequest(request);
         received.withConnection(connection -> loop.set(connection.channel().eventLoop()));
@@ -118,16 +140,18 @@ final class Exchange {
     }
 
     /** Takes the address from the connection. With server.forward-headers-strategy, a client can choose Spring's. */
-    private Incoming read() {
+    private Incoming read(ServerHttpRequest filtered) {
         HttpServerRequest received = ServerHttpRequestDecorator.getNativeRequest(request);
         Map<String, List<String>> receivedHeaders = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
         received.requestHeaders().names().forEach(
                 name -> receivedHeaders.put(name, received.requestHeaders().getAll(name)));
         String peer = received.connectionRemoteAddress() instanceof InetSocketAddress address
                 ? address.getAddress().getHostAddress() : "";
-        String path = request.getPath().value();
-        return new Incoming(request.getMethod().name(), path, path, request.getPath().contextPath().value(), "",
-                Objects.toString(request.getURI().getRawQuery(), ""), request.getHeaders(), peer, receivedHeaders);
+        Map<String, List<String>> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
+        filtered.getHeaders().forEach(headers::put); // HttpHeaders is no Map in Spring 7.
+        return new Incoming(filtered.getMethod().name(), request.getPath().value(), filtered.getPath().value(),
+                filtered.getPath().contextPath().value(), "", Objects.toString(filtered.getURI().getRawQuery(), ""),
+                headers, peer, receivedHeaders);
     }
 
     /** The gateway's filter ends a refusal without a body. The hook's reply is sent at that moment. */

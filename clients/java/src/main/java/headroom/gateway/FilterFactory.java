@@ -1,12 +1,15 @@
 package headroom.gateway;
 
 import java.util.Objects;
+import org.springframework.beans.BeanUtils;
 import org.springframework.cloud.gateway.filter.GatewayFilter;
 import org.springframework.cloud.gateway.filter.factory.RequestRateLimiterGatewayFilterFactory;
 
 /**
  * The gateway's RequestRateLimiter, but each filter keeps its own arguments. The gateway gives them to the limiter by
  * the route's id alone, so a route's last filter would switch off the others, and that of default-filters.
+ *
+ * <p>It also gives the limiter the request as the earlier filters have left it, in the subscriber's context.
  */
 final class FilterFactory extends RequestRateLimiterGatewayFilterFactory {
     /** Those of a filter in a route's definition. A route in Java has a plain Config. */
@@ -20,8 +23,7 @@ final class FilterFactory extends RequestRateLimiterGatewayFilterFactory {
 
     FilterFactory(RequestRateLimiterGatewayFilterFactory stock) {
         super(stock.getDefaultRateLimiter(), stock.getDefaultKeyResolver());
-        setDenyEmptyKey(stock.isDenyEmptyKey());
-        setEmptyKeyStatusCode(stock.getEmptyKeyStatusCode());
+        BeanUtils.copyProperties(stock, this); // Later versions of the gateway have more settings.
     }
 
     @Override
@@ -41,6 +43,8 @@ final class FilterFactory extends RequestRateLimiterGatewayFilterFactory {
         if (config instanceof Arguments arguments && limiter instanceof HeadroomRateLimiter shared) {
             config.setRateLimiter(shared.forFilter(config.getRouteId(), arguments.headroom));
         }
-        return super.apply(config);
+        GatewayFilter stock = super.apply(config);
+        return (web, chain) -> stock.filter(web, chain)
+                .contextWrite(context -> context.put(HeadroomRateLimiter.FILTERED, web));
     }
 }

@@ -9,10 +9,16 @@ import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
+import org.springframework.cloud.gateway.filter.GatewayFilterChain;
+import org.springframework.cloud.gateway.filter.GlobalFilter;
+import org.springframework.cloud.gateway.filter.NettyWriteResponseFilter;
 import org.springframework.cloud.gateway.filter.factory.RequestRateLimiterGatewayFilterFactory;
 import org.springframework.cloud.gateway.support.ConfigurationService;
 import org.springframework.context.annotation.Bean;
+import org.springframework.core.Ordered;
+import org.springframework.web.server.ServerWebExchange;
 import org.springframework.web.server.WebFilter;
+import reactor.core.publisher.Mono;
 
 /** It comes before the gateway's own, which offers the RequestRateLimiter filter only if it finds a limiter. */
 @AutoConfiguration(after = ClientAutoConfiguration.class,
@@ -47,5 +53,27 @@ public class HeadroomGatewayAutoConfiguration {
     WebFilter headroomExchangeFilter(ObjectProvider<GatewayRefusalHook> hooks) {
         GatewayRefusalHook hook = hooks.getIfAvailable();
         return (web, chain) -> Exchange.filter(web, chain, hook);
+    }
+
+    @Bean
+    GlobalFilter headroomReleasingFilter() {
+        return new OrderedFilter(Exchange::releaseBeforeLastBytes, Ordered.HIGHEST_PRECEDENCE);
+    }
+
+    @Bean
+    GlobalFilter headroomUnwrappingFilter() {
+        return new OrderedFilter(ReleasingResponse::unwrap, NettyWriteResponseFilter.WRITE_RESPONSE_FILTER_ORDER + 1);
+    }
+
+    private record OrderedFilter(GlobalFilter work, int order) implements GlobalFilter, Ordered {
+        @Override
+        public Mono<Void> filter(ServerWebExchange web, GatewayFilterChain chain) {
+            return work.filter(web, chain);
+        }
+
+        @Override
+        public int getOrder() {
+            return order;
+        }
     }
 }

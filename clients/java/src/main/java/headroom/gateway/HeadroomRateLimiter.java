@@ -2,8 +2,10 @@ package headroom.gateway;
 
 import headroom.HeadroomClient;
 import headroom.http.Gate;
+import headroom.http.LayoutWarning;
 import headroom.http.Route;
 import headroom.http.Settings;
+import headroom.spring.UserNames;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -11,6 +13,7 @@ import java.util.regex.Pattern;
 import org.springframework.cloud.gateway.event.FilterArgsEvent;
 import org.springframework.cloud.gateway.filter.ratelimit.AbstractRateLimiter;
 import org.springframework.cloud.gateway.support.ConfigurationService;
+import org.springframework.web.server.ServerWebExchange;
 import reactor.core.publisher.Mono;
 
 /**
@@ -49,10 +52,17 @@ public final class HeadroomRateLimiter extends AbstractRateLimiter<HeadroomRateL
         }
     }
 
+    /** The key of the ServerWebExchange that the RequestRateLimiter filter has got. */
+    static final String FILTERED = HeadroomRateLimiter.class.getName() + ".filtered";
+
+    private static final String NAME_CURE = "let the KeyResolver return the id of the account";
     private static final Pattern UNKNOWN_ARGUMENT =
             Pattern.compile("(?i)headroom\\.(?!(cost|key[-_]?attribute|limits(\\.\\d+|\\[\\d+])?)$).*");
 
     private final Gate gate;
+    private final UserNames names = new UserNames(NAME_CURE);
+    private final LayoutWarning unfiltered = new LayoutWarning("a filter of your own calls the limiter, which then "
+            + "reads the caller's own headers and not those that earlier filters set; use RequestRateLimiter");
 
     HeadroomRateLimiter(HeadroomClient client, Settings settings, ConfigurationService configuration) {
         this(new Gate(client, settings), configuration);
@@ -90,6 +100,24 @@ public final class HeadroomRateLimiter extends AbstractRateLimiter<HeadroomRateL
         if (!key.isEmpty()) {
             identity.put(config.keyAttribute, key);
         }
-        return Mono.deferContextual(context -> context.get(Exchange.class).check(gate, identity, config.route));
+        return Mono.deferContextual(context -> {
+            Exchange exchange = context.get(Exchange.class);
+            if (!context.hasKey(FILTERED)) {
+                unfiltered.log(routeId);
+            }
+            ServerWebExchange web = context.getOrDefault(FILTERED, exchange.unfiltered);
+            return gateFor(web, config.keyAttribute, key)
+                    .flatMap(own -> exchange.check(own, web.getRequest(), identity, config.route));
+        });
+    }
+
+    /** Asking for the user may load a session, so it is done only for a key that may be an object's toString(). */
+    private Mono<Gate> gateFor(ServerWebExchange web, String attribute, String key) {
+        if (!key.contains("@") && !key.contains("=")) {
+            return Mono.just(gate);
+        }
+        return web.getPrincipal().filter(user -> key.equals(user.getName()) && !names.hasName(user))
+                .map(user -> gate.lacking(attribute, "the signed-in account has no name; " + NAME_CURE))
+                .defaultIfEmpty(gate);
     }
 }

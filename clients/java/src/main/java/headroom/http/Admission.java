@@ -40,6 +40,15 @@ public final class Admission {
         leases.forEach(Lease::close);
     }
 
+    /** As {@link #release}, without blocking. */
+    public CompletableFuture<Void> releaseAsync() {
+        return CompletableFuture.allOf(leases.stream().map(Lease::closeAsync).toArray(CompletableFuture<?>[]::new));
+    }
+
+    public boolean hasTakenSlots() {
+        return !leases.isEmpty();
+    }
+
     /**
      * Begins to free the slots, to report the outcome, and to ask for the refunds by outcome, each once. The future
      * waits a moment for the latter two, and never fails.

@@ -20,14 +20,35 @@ import java.util.concurrent.TimeUnit;
 public final class Gate {
     final HeadroomClient client;
     final Settings settings;
-    final Warnings warnings = new Warnings();
+    final Warnings warnings;
 
-    private final LayoutWarning chargedTwice = new LayoutWarning(
-            "two checks of one request charge the same limit; let each name the limits that it is for");
+    private final LayoutWarning chargedTwice;
+    /** The attributes that the application has failed to give, each with the reason. */
+    private final Map<String, String> lacking;
 
     public Gate(HeadroomClient client, Settings settings) {
         this.client = client;
         this.settings = settings.copy();
+        warnings = new Warnings();
+        chargedTwice = new LayoutWarning(
+                "two checks of one request charge the same limit; let each name the limits that it is for");
+        lacking = Map.of();
+    }
+
+    private Gate(Gate other, Map<String, String> lacking) {
+        client = other.client;
+        settings = other.settings;
+        warnings = other.warnings;
+        chargedTwice = other.chargedTwice;
+        this.lacking = lacking;
+    }
+
+    /**
+     * Returns a gate for a request for which the application has failed to give an attribute. If a limit or rule needs
+     * that, it answers 500 and logs the reason, which is ASCII of at most 200 bytes.
+     */
+    public Gate lacking(String attribute, String reason) {
+        return new Gate(this, Map.of(attribute, reason));
     }
 
     /**
@@ -39,7 +60,7 @@ public final class Gate {
         Route route = settings.route.with(declared);
         Question question;
         try {
-            question = Question.of(incoming, settings, identity);
+            question = Question.of(incoming, settings, identity, lacking);
         } catch (Refusal refusal) {
             return completedFuture(Optional.of(refusal));
         }
@@ -101,11 +122,16 @@ public final class Gate {
     private Refusal refusalOf(Throwable wrapped) {
         Throwable error = wrapped instanceof CompletionException ? wrapped.getCause() : wrapped;
         if (error instanceof HeadroomException failure && failure.code() == HeadroomException.Code.INVALID_ARGUMENT) {
+            String detail = failure.getMessage().replaceFirst("^INVALID_ARGUMENT: ", "");
+            if (lacking.values().stream().anyMatch(detail::contains)) {
+                warnings.warn("a limit or rule lacks an attribute", detail);
+                return Refusal.misconfigured(detail);
+            }
             warnings.warn("a node finds a request invalid", failure.getMessage());
-            return Refusal.invalid(failure.getMessage().replaceFirst("^INVALID_ARGUMENT: ", ""));
+            return Refusal.invalid(detail);
         }
         warnings.warn("cannot check a request", error);
         return error instanceof HeadroomException failure && failure.isUnavailable()
-                ? Refusal.unavailable() : Refusal.misconfigured();
+                ? Refusal.unavailable() : Refusal.misconfigured("the rate limiter refuses this server");
     }
 }

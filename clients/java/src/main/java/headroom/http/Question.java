@@ -15,7 +15,8 @@ record Question(Request request, Request literal) {
     private static final int REASON_BYTES_MAX = 200;
 
     /** Throws a {@link Refusal} if the request cannot be checked. */
-    static Question of(Incoming incoming, Settings settings, Map<String, String> identity) {
+    static Question of(Incoming incoming, Settings settings, Map<String, String> identity,
+            Map<String, String> lacking) {
         Map<String, String> invalid = new HashMap<>();
         Map<String, String> found = readSources(incoming, settings, invalid);
         Map<String, String> attributes = new HashMap<>();
@@ -29,6 +30,8 @@ record Question(Request request, Request literal) {
             invalid.remove(name);
             attributes.put(name, text == null || text.isEmpty() ? null : Bytes.toValue(Bytes.ofText(text)));
         });
+        attributes.keySet().removeAll(lacking.keySet());
+        invalid.putAll(lacking);
         Request request = Request.of(attributes).invalidAttributes(invalid).maxDelay(settings.maxDelay);
         if (identity.containsKey("path")) {
             return new Question(request, null);

@@ -35,8 +35,8 @@ public final class Refusal extends RuntimeException {
         return new Refusal(400, detail, member("code", "INVALID_ARGUMENT"), Map.of());
     }
 
-    static Refusal misconfigured() {
-        return new Refusal(500, "the rate limiter refuses this server", member("code", "INTERNAL"), Map.of());
+    static Refusal misconfigured(String detail) {
+        return new Refusal(500, detail, member("code", "INTERNAL"), Map.of());
     }
 
     static Refusal unavailable() {

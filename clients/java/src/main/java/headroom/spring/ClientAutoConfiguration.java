@@ -5,6 +5,7 @@ import headroom.Event;
 import headroom.HeadroomClient;
 import java.util.function.Consumer;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
@@ -22,5 +23,10 @@ public class ClientAutoConfiguration {
         ClientBuilder builder = properties.clientBuilder();
         hooks.orderedStream().forEach(builder::onEvent);
         return builder.build();
+    }
+
+    @Bean
+    IgnoredDeclarations headroomIgnoredDeclarations(ConfigurableListableBeanFactory beans) {
+        return new IgnoredDeclarations(beans);
     }
 }

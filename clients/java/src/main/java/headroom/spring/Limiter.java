@@ -22,12 +22,11 @@ import java.security.Principal;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Predicate;
 import org.springframework.beans.factory.ObjectProvider;
-import org.springframework.boot.autoconfigure.web.servlet.DispatcherServletAutoConfiguration;
 import org.springframework.security.authentication.AuthenticationTrustResolverImpl;
 import org.springframework.security.core.Authentication;
 import org.springframework.security.core.context.SecurityContextHolder;
-import org.springframework.util.ClassUtils;
 import org.springframework.util.function.SingletonSupplier;
 import org.springframework.web.cors.CorsUtils;
 
@@ -36,12 +35,13 @@ import org.springframework.web.cors.CorsUtils;
  * the last filter before another servlet than Spring's. A request that is answered earlier is checked at that moment.
  */
 final class Limiter {
-    private static final boolean HAS_SECURITY = ClassUtils.isPresent(
-            "org.springframework.security.core.context.SecurityContextHolder", Limiter.class.getClassLoader());
+    /** Spring Boot 3 and 4 have this constant in different packages. */
+    private static final String DISPATCHER_SERVLET = "dispatcherServlet";
+    private static final String NAME_CURE = "give the attribute user with a bean of the type headroom.servlet.Identity";
     private static final String OPEN_RULE = Limiter.class.getName() + ".openRule";
     private static final String KEPT_IDENTITY = Limiter.class.getName() + ".keptIdentity";
 
-    private record KeptIdentity(Map<String, String> attributes) {
+    private record Caller(Map<String, String> attributes, boolean lacksName) {
     }
 
     private final Gate gate;
@@ -50,6 +50,9 @@ final class Limiter {
     private final SingletonSupplier<Plans> plans;
     private final SingletonSupplier<Identity> identity;
     private final RefusalHook hook;
+    private final UserNames names = new UserNames(NAME_CURE);
+    /** Set from a sign-in until its request passes Spring Security, as one with a remember-me cookie does. */
+    private final ThreadLocal<Boolean> signingIn = new ThreadLocal<>();
     private final LayoutWarning answeredEarly = new LayoutWarning("a filter has served a request before its check, so "
             + "a limit can replace the answer but not prevent the work; name such limits in headroom.address-limits");
 
@@ -72,17 +75,29 @@ final class Limiter {
             if (request.getDispatcherType() == DispatcherType.REQUEST) {
                 defer(request);
             }
-            chain.doFilter(request, response);
+            try {
+                chain.doFilter(request, response);
+            } finally {
+                signingIn.remove();
+            }
         });
+    }
+
+    void noteSignIn() {
+        signingIn.set(true);
     }
 
     /**
      * Checks the limits by address. A require_limit rule sees only those, and the limit that it asks for may need the
      * user. So a rule's denial is left to the later check.
      */
-    Filter addressFilter(Gate addressGate) {
+    Filter addressFilter(Gate addressGate, Predicate<HttpServletRequest> isProbe) {
         return (servletRequest, servletResponse, chain) -> {
             HttpServletRequest request = (HttpServletRequest) servletRequest;
+            if (isProbe.test(request)) {
+                chain.doFilter(request, servletResponse);
+                return;
+            }
             Exchange.filter(request, (HttpServletResponse) servletResponse, (same, response) -> {
                 Exchange exchange = Exchange.of(request);
                 Refusal refusal = exchange.check(addressGate, request, "", Map.of(), Route.UNDECLARED, hook);
@@ -99,6 +114,7 @@ final class Limiter {
     /** It comes right after Spring Security, for requests that a later filter answers. */
     void identityFilter(ServletRequest request, ServletResponse response, FilterChain chain)
             throws IOException, ServletException {
+        signingIn.remove();
         try {
             chain.doFilter(request, response);
         } finally {
@@ -141,9 +157,9 @@ final class Limiter {
     /** Makes the check, and answers if it refuses. */
     boolean admit(HttpServletRequest request, HttpServletResponse response, Route route) throws IOException {
         Exchange exchange = Exchange.of(request);
-        Map<String, String> attributes = identify(request, !CorsUtils.isPreFlightRequest(request));
+        Caller caller = identify(request, !CorsUtils.isPreFlightRequest(request));
         exchange.defer(null);
-        return exchange.enforce(check(request, attributes, route), response);
+        return exchange.enforce(check(request, caller, route), response);
     }
 
     private void defer(HttpServletRequest request) {
@@ -151,33 +167,42 @@ final class Limiter {
             if (status >= 200 && status < 300 && !CorsUtils.isPreFlightRequest(request)) {
                 answeredEarly.log(request.getRequestURI());
             }
-            Map<String, String> attributes = request.getAttribute(KEPT_IDENTITY) instanceof KeptIdentity kept
-                    ? kept.attributes : identify(request, false);
-            return check(request, attributes, Route.UNDECLARED);
+            return check(request, callerOfAnswer(request, status), Route.UNDECLARED);
         });
+    }
+
+    /**
+     * A sign-in is checked just as a wrong password is. A user who has spent a quota can then sign in to pay, and a
+     * refusal does not tell whether the password was right.
+     */
+    private Caller callerOfAnswer(HttpServletRequest request, int status) {
+        if (signingIn.get() != null && status < 400) {
+            return SignIns.withoutUser(() -> identify(request, false));
+        }
+        return request.getAttribute(KEPT_IDENTITY) instanceof Caller kept ? kept : identify(request, false);
     }
 
     /** After an exception or an answer without a body, the check comes when the filters have forgotten the user. */
     private void keepIdentity(HttpServletRequest request) {
         if (Exchange.of(request).hasDeferredCheck() && request.getAttribute(KEPT_IDENTITY) == null) {
-            request.setAttribute(KEPT_IDENTITY, new KeptIdentity(identify(request, false)));
+            request.setAttribute(KEPT_IDENTITY, identify(request, false));
         }
     }
 
-    private Refusal check(HttpServletRequest request, Map<String, String> attributes, Route route) {
-        return Exchange.of(request).check(gate, request, isForSpring(request) ? mount : "", attributes, route, hook);
+    private Refusal check(HttpServletRequest request, Caller caller, Route route) {
+        Gate own = caller.lacksName ? gate.lacking("user", "the signed-in account has no name; " + NAME_CURE) : gate;
+        return Exchange.of(request).check(own, request, isForSpring(request) ? mount : "", caller.attributes, route,
+                hook);
     }
 
     /** The application's beans may fail on a request that has not passed authentication. It keeps its own answer. */
-    private Map<String, String> identify(HttpServletRequest request, boolean isAuthenticated) {
+    private Caller identify(HttpServletRequest request, boolean isAuthenticated) {
         Map<String, String> attributes = new HashMap<>();
         Principal user = request.getUserPrincipal();
-        if (user == null && HAS_SECURITY) {
+        if (user == null && UserNames.HAS_SECURITY) {
             user = Security.user();
         }
-        if (user != null && namesUser) {
-            attributes.put("user", user.getName());
-        }
+        boolean hasIdentityFailed = false;
         try {
             String plan = user == null ? null : plans.obtain().of(user);
             if (plan != null) {
@@ -188,15 +213,20 @@ final class Limiter {
             if (isAuthenticated) {
                 throw failure;
             }
+            hasIdentityFailed = true;
         }
-        return attributes;
+        boolean needsName = user != null && namesUser && !attributes.containsKey("user");
+        if (needsName && names.hasName(user)) {
+            attributes.put("user", user.getName());
+            return new Caller(attributes, false);
+        }
+        return new Caller(attributes, needsName && !hasIdentityFailed);
     }
 
     /** MockMvc names no servlet. */
     private static boolean isForSpring(HttpServletRequest request) {
         String servlet = request.getHttpServletMapping().getServletName();
-        return servlet == null || servlet.isEmpty()
-                || servlet.equals(DispatcherServletAutoConfiguration.DEFAULT_DISPATCHER_SERVLET_BEAN_NAME);
+        return servlet == null || servlet.isEmpty() || servlet.equals(DISPATCHER_SERVLET);
     }
 
     /** The container's own filter upgrades the requests of a ServerEndpoint, so that they meet no interceptor. */

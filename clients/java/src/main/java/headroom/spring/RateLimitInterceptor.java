@@ -7,11 +7,14 @@ import jakarta.servlet.DispatcherType;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
+import java.lang.reflect.AnnotatedElement;
 import java.util.Arrays;
 import java.util.Collections;
+import java.util.HashSet;
 import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Set;
+import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.core.Ordered;
@@ -21,7 +24,9 @@ import org.springframework.web.method.HandlerMethod;
 import org.springframework.web.servlet.HandlerInterceptor;
 import org.springframework.web.servlet.config.annotation.InterceptorRegistry;
 import org.springframework.web.servlet.config.annotation.WebMvcConfigurer;
+import org.springframework.web.servlet.handler.AbstractUrlHandlerMapping;
 import org.springframework.web.servlet.handler.MappedInterceptor;
+import org.springframework.web.servlet.mvc.method.RequestMappingInfoHandlerMapping;
 import org.springframework.web.servlet.mvc.method.annotation.RequestMappingHandlerMapping;
 
 /**
@@ -31,7 +36,8 @@ import org.springframework.web.servlet.mvc.method.annotation.RequestMappingHandl
  * before the application's interceptors, which may authenticate. So for controllers it waits for its second place,
  * which is after those.
  */
-final class RateLimitInterceptor implements HandlerInterceptor, WebMvcConfigurer, SmartInitializingSingleton {
+final class RateLimitInterceptor
+        implements HandlerInterceptor, WebMvcConfigurer, SmartInitializingSingleton, IgnoredDeclarations.Handlers {
     private static final String DECLARATION = RateLimitInterceptor.class.getName() + ".declaration";
     private static final String UNFILTERED = RateLimitInterceptor.class.getName() + ".unfiltered";
 
@@ -97,6 +103,23 @@ final class RateLimitInterceptor implements HandlerInterceptor, WebMvcConfigurer
     }
 
     @Override
+    public Set<AnnotatedElement> handlers() {
+        Set<AnnotatedElement> all = new HashSet<>();
+        for (var mapping : beans.getBeansOfType(RequestMappingInfoHandlerMapping.class).values()) {
+            for (HandlerMethod handler : mapping.getHandlerMethods().values()) {
+                all.add(handler.getBeanType());
+                all.add(handler.getMethod());
+            }
+        }
+        for (var mapping : beans.getBeansOfType(AbstractUrlHandlerMapping.class).values()) {
+            for (Object handler : mapping.getHandlerMap().values()) {
+                all.add(handler instanceof String name ? beans.getType(name) : AopUtils.getTargetClass(handler));
+            }
+        }
+        return all;
+    }
+
+    @Override
     public boolean preHandle(HttpServletRequest request, HttpServletResponse response, Object handler)
             throws IOException {
         Exchange exchange = Exchange.of(request);
@@ -105,6 +128,9 @@ final class RateLimitInterceptor implements HandlerInterceptor, WebMvcConfigurer
             request.setAttribute(UNFILTERED, true);
         } else if (!exchange.hasDeferredCheck() && !needsLateCheck(request, handler)) {
             return !exchange.isRefused();
+        }
+        if (Probes.isProbe(request, handler)) {
+            return limiter.exempt(request, response);
         }
         Declaration declared = CorsUtils.isPreFlightRequest(request) ? Declaration.NONE : declarationOf(handler);
         request.setAttribute(DECLARATION, declared);

@@ -14,8 +14,6 @@ import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
-import org.springframework.boot.autoconfigure.security.SecurityProperties;
-import org.springframework.boot.autoconfigure.web.ServerProperties;
 import org.springframework.boot.cloud.CloudPlatform;
 import org.springframework.boot.web.servlet.FilterRegistrationBean;
 import org.springframework.context.annotation.Bean;
@@ -30,15 +28,16 @@ import org.springframework.web.servlet.handler.MappedInterceptor;
 @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.SERVLET)
 @ConditionalOnProperty(name = "headroom.enabled", matchIfMissing = true)
 public class ServletAutoConfiguration {
+    /** Spring Boot 3 and 4 have this constant in different classes. */
+    private static final int DEFAULT_SECURITY_ORDER = -100;
+
     @Bean
     Limiter headroomLimiter(HeadroomClient client, HeadroomProperties properties, Environment environment,
-            ObjectProvider<Plans> plans, ObjectProvider<Identity> identity, ObjectProvider<RefusalHook> hook,
-            ObjectProvider<ServerProperties> server) {
+            ObjectProvider<Plans> plans, ObjectProvider<Identity> identity, ObjectProvider<RefusalHook> hook) {
         if (properties.trustedProxies() != null || properties.attributes().containsKey("ip")) {
-            server.ifAvailable(settings -> warnOfContainerProxies(settings, environment));
+            warnOfContainerProxies(environment);
         }
-        String mount = environment.getProperty("spring.mvc.servlet.path", "").replaceAll("/+$", "");
-        return new Limiter(new Gate(client, properties.settings()), mount,
+        return new Limiter(new Gate(client, properties.settings()), mount(environment),
                 !properties.attributes().containsKey("user"), plans, identity, hook);
     }
 
@@ -51,10 +50,13 @@ public class ServletAutoConfiguration {
 
     @Bean
     FilterRegistrationBean<Filter> headroomAddressFilter(Limiter limiter, HeadroomClient client,
-            HeadroomProperties properties, Environment environment) {
+            HeadroomProperties properties, Environment environment, ObjectProvider<Probes> probeBeans) {
         Settings settings = properties.settings().cost(1).report(false)
                 .limits(properties.addressLimits().toArray(String[]::new));
-        FilterRegistrationBean<Filter> address = register("address", limiter.addressFilter(new Gate(client, settings)),
+        Probes probes = probeBeans.getIfAvailable();
+        Filter filter = limiter.addressFilter(new Gate(client, settings),
+                request -> probes != null && probes.isProbe(request));
+        FilterRegistrationBean<Filter> address = register("address", filter,
                 Math.max(securityOrder(environment), Ordered.HIGHEST_PRECEDENCE + 1) - 1);
         address.setEnabled(!properties.addressLimits().isEmpty());
         return address;
@@ -71,20 +73,22 @@ public class ServletAutoConfiguration {
         return register("last", limiter::lastFilter, Ordered.LOWEST_PRECEDENCE);
     }
 
+    private static String mount(Environment environment) {
+        return environment.getProperty("spring.mvc.servlet.path", "").replaceAll("/+$", "");
+    }
+
     private static int securityOrder(Environment environment) {
-        return environment.getProperty("spring.security.filter.order", Integer.class,
-                SecurityProperties.DEFAULT_FILTER_ORDER);
+        return environment.getProperty("spring.security.filter.order", Integer.class, DEFAULT_SECURITY_ORDER);
     }
 
     /** Under these conditions, Spring Boot lets the container replace the peer's address before any filter runs. */
-    private static void warnOfContainerProxies(ServerProperties server, Environment environment) {
+    private static void warnOfContainerProxies(Environment environment) {
         CloudPlatform platform = CloudPlatform.getActive(environment);
-        boolean isNative = server.getForwardHeadersStrategy() == null
-                ? platform != null && platform.isUsingForwardHeaders()
-                : server.getForwardHeadersStrategy() == ServerProperties.ForwardHeadersStrategy.NATIVE;
-        ServerProperties.Tomcat.Remoteip valve = server.getTomcat().getRemoteip();
-        if (isNative || StringUtils.hasText(valve.getRemoteIpHeader())
-                || StringUtils.hasText(valve.getProtocolHeader())) {
+        String strategy = environment.getProperty("server.forward-headers-strategy", "").trim();
+        boolean isNative = strategy.isEmpty()
+                ? platform != null && platform.isUsingForwardHeaders() : strategy.equalsIgnoreCase("native");
+        if (isNative || StringUtils.hasText(environment.getProperty("server.tomcat.remoteip.remote-ip-header"))
+                || StringUtils.hasText(environment.getProperty("server.tomcat.remoteip.protocol-header"))) {
             new Warnings().warn("the container believes X-Forwarded-For from private peers, whatever "
                     + "headroom.trusted-proxies and headroom.attributes.ip say",
                     "set server.forward-headers-strategy to none or framework, and no server.tomcat.remoteip.*");
@@ -99,8 +103,22 @@ public class ServletAutoConfiguration {
     }
 
     @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(name = "org.springframework.security.core.context.SecurityContextHolder")
+    static class Security {
+        @Bean
+        SignIns headroomSignIns(Limiter limiter) {
+            return new SignIns(limiter);
+        }
+    }
+
+    @Configuration(proxyBeanMethods = false)
     @ConditionalOnClass(name = "org.springframework.web.servlet.DispatcherServlet")
     static class Mvc {
+        @Bean
+        Probes headroomProbes(ListableBeanFactory beans, Environment environment) {
+            return new Probes(beans, mount(environment));
+        }
+
         @Bean
         RateLimitInterceptor headroomInterceptor(Limiter limiter, ListableBeanFactory beans) {
             return new RateLimitInterceptor(limiter, beans);

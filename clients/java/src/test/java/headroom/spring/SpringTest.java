@@ -186,6 +186,8 @@ class SpringTest {
 
             assertEquals(List.of(200, 200, 429),
                     callerOf(guarded, "local.management.port", "").statuses(3, "/actuator/stock"));
+            assertEquals(List.of(200, 200, 200),
+                    callerOf(guarded, "local.management.port", "").statuses(3, "/actuator/health"));
         }
     }
 
@@ -200,7 +202,7 @@ class SpringTest {
         return new SpringApplicationBuilder(Shop.class).properties(properties).properties(
                 "server.address=127.0.0.1", "server.port=0", "server.shutdown=immediate",
                 "headroom.nodes=" + NODE.address(), "headroom.timeout=30s", "headroom.fail-mode=closed",
-                "headroom.remember-denials=false", "management.endpoints.web.exposure.include=stock",
+                "headroom.remember-denials=false", "management.endpoints.web.exposure.include=stock,health",
                 "spring.cloud.gateway.server.webflux.enabled=false").run();
     }
 
