@@ -59,6 +59,7 @@ def on_uvicorn(app):
         async def authenticate(scope, receive, send):
             for name, value in list(scope.get("headers", ())):
                 if name == b"x-login":
+                    scope["headers"] = [pair for pair in scope["headers"] if pair[0] != b"x-api-key"]
                     scope["headers"].append((b"x-api-key", value))
             await app(scope, receive, send)
         return authenticate
