@@ -10,6 +10,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "system" / "region"))
 import cluster
+import initialized
 
 BUILD = os.path.abspath(sys.argv.pop(1))
 README = pathlib.Path(__file__).resolve().parents[2] / "clients" / "c" / "README.md"
@@ -38,7 +39,7 @@ class Package(unittest.TestCase):
         (cls.folder / "first").rename(cls.prefix)
         cls.library = next(cls.prefix.rglob("libheadroom.so"))
         cls.example = next(cls.prefix.rglob("example.c"))
-        omit = "auth", "tls.rpc"  # the README's program has neither, and the example no TLS
+        omit = "auth", "tls.rpc"  # example.c has no TLS
         region = cls.enterClassContext(cluster.Cluster(BUILD, str(cls.folder), LIMITS, 1, omit=omit))
         region.nodes[0].write(join=[])
         cls.node = region.start().nodes[0]
@@ -65,8 +66,8 @@ class Package(unittest.TestCase):
 
     def test_the_readme(self):
         code = re.search(r"```c\n(.*?)```", README.read_text(), re.DOTALL)[1]
-        nodes = self.node.address
-        (self.folder / "app.c").write_text(re.sub(r"10\.0\.0\.\d:7400", nodes, code))
+        self.enterContext(initialized.running(BUILD, LIMITS, self.folder))
+        (self.folder / "app.c").write_text(code)
         self.run_program("cc", *STRICT, "app.c", *self.flags())
         self.assertEqual(self.run_program("./a.out"), "allowed\n")
         self.assertRegex(self.run_program("./a.out"), r"^retry after \d+ ms")

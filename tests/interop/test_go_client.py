@@ -16,6 +16,7 @@ import time
 import unittest
 import zipfile
 
+import initialized
 import programs
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -94,14 +95,8 @@ class Versions(unittest.TestCase):
 
 
 class Readme(unittest.TestCase):
-    """Its code has no TLS or token, so the node runs with --dev."""
-
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        (self.folder / "limits.yaml").write_text(readme_block("yaml"))
-        node = self.enterContext(running(BUILD / "headroomd", "--dev", "--limits", "limits.yaml", "--data", "data",
-                                         "--rpc", "127.0.0.1:0", cwd=self.folder, stdout=subprocess.PIPE))
-        rpc = re.search(r"rpc ([\d.:]+)", node.stdout.readline())[1]
 
         # The socket keeps the port from other tests. The example can bind it too, since this one does not listen.
         reserved = self.enterContext(socket.socket())
@@ -111,7 +106,7 @@ class Readme(unittest.TestCase):
 
         self.app = self.folder / "app"
         self.app.mkdir()
-        source = readme_block("go").replace("127.0.0.1:7400", rpc).replace(":8080", f":{self.port}")
+        source = readme_block("go").replace(":8080", f":{self.port}")
         (self.app / "main.go").write_text(source)
 
         # Dependencies come from this machine's module cache, and the test's module stays out of that cache.
@@ -154,7 +149,8 @@ class Readme(unittest.TestCase):
     def assert_example_limits(self):
         self.assertNotIn("grpc", self.in_app("go", "list", "-deps"))
         self.in_app("go", "build")
-        self.enterContext(running(self.app / "app"))
+        self.enterContext(initialized.running(BUILD, readme_block("yaml"), self.app))
+        self.enterContext(running(self.app / "app", cwd=self.app))
         answers = [self.get(key) for key in ("a", "a", "a", "b")]
         self.assertEqual([status for status, _, _ in answers], [200, 200, 429, 200], answers)
         self.assertEqual(answers[0][1:], ('"per-key";q=2;w=3600', b"hello\n"))

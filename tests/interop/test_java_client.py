@@ -17,6 +17,7 @@ import time
 import unittest
 
 import gateway
+import initialized
 import programs
 import sources
 from gateway import cluster, credentials
@@ -65,6 +66,11 @@ class Project(unittest.TestCase):
         printed = run(MODULE, "mvn", "--batch-mode", f"-Dheadroom.target={target()}", "surefire:test")
         self.assertRegex(printed, r"(?m)Tests run: [1-9]\d*, Failures: 0, Errors: 0, Skipped: 0$")
 
+    def test_the_same_classes_on_spring_boot_4(self) -> None:
+        printed = run(MODULE, "mvn", "--batch-mode", f"-Dheadroom.target={target()}", "-Pboot4", "surefire:test",
+                      "-Dtest=headroom/spring/*Test,headroom/gateway/*Test,headroom/servlet/*Test")
+        self.assertRegex(printed, r"(?m)Tests run: [1-9]\d*, Failures: 0, Errors: 0, Skipped: 0$")
+
     def test_it_needs_only_msgpack(self):
         self.assertRegex(dependencies(), r"^[^:]*/msgpack-core-[\d.]+jar$")
 
@@ -86,10 +92,8 @@ class Project(unittest.TestCase):
         self.assertIn("Tests run: 1, Failures: 0, Errors: 0", run(app, "mvn", "--batch-mode", "test", env=env))
 
         [jar] = local.glob("headroom/headroom-client/*/*.jar")
-        omit = "auth", "tls.rpc"  # the README's application has neither
-        region = self.enterContext(gateway.Region(BUILD, folder, files["limits.yaml"], size=1, omit=omit)).start()
-        printed = run(app, "java", *QUICK_START, "-cp", f"target/classes:{jar}:{dependencies()}", "App",
-                      region.nodes[0].address)
+        self.enterContext(initialized.running(BUILD, files["limits.yaml"], app))
+        printed = run(app, "java", *QUICK_START, "-cp", f"target/classes:{jar}:{dependencies()}", "App")
         self.assertRegex(printed, r"^go ahead\ngo ahead\nwait PT\S+\nholding a slot\n$")
 
     @staticmethod

@@ -1,4 +1,4 @@
-"""The web examples of the Java client's README, each with only its own framework, against three nodes.
+"""The web examples of the Java client's README, each with only its own framework, on Spring Boot 3 and 4.
 
     python3 test_java_web.py BUILD [UNITTEST_ARGUMENT...]"""
 import base64
@@ -19,6 +19,9 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "conformance"))
+import initialized
+import programs
+import sources
 import suite
 from suite import cluster
 
@@ -33,8 +36,9 @@ MORE_LIMITS = """\
 """
 # What each example finds of the class path of the client's tests.
 JARS = {
-    "Shop": r"(?!.*(cloud|webflux|reactor|netty|junit|actuator))",
-    "Edge": r"(?!.*(tomcat-embed-(core|websocket)|jakarta.servlet|webmvc|security-(core|web|config)|junit|actuator))",
+    "Shop": r"(?!.*(cloud|webflux|reactor|netty|junit|actuator|boot-health|boot-micrometer))",
+    "Edge": r"(?!.*(tomcat-embed-(core|websocket)|jakarta.servlet|webmvc|security-(core|web|config)|junit|actuator"
+            r"|boot-(tomcat|servlet|security|health|micrometer)))",
     "Limits": r"msgpack|tomcat-embed-core|jakarta.annotation",
 }
 # It stands for a container that finds the example by its annotation.
@@ -60,25 +64,40 @@ def example(name):
     return re.search(rf"^```\w+\n(?://|#) (?:\S+/)?{re.escape(name)}\n(.*?)^```", README, re.MULTILINE | re.DOTALL)[1]
 
 
-def classpath(name):
+def boot4() -> pathlib.Path:
+    """A folder whose file `dependencies` has the class path of the client's tests on Spring Boot 4."""
+    def fetch(folder: pathlib.Path) -> None:
+        programs.run(["mvn", "--batch-mode", "--quiet", "--file", pom, "-Pboot4", f"-Dheadroom.target={folder}",
+                      f"-Dmdep.outputFile={folder}/dependencies", "dependency:build-classpath"],
+                     env=os.environ | {"MAVEN_OPTS": " ".join([*QUICK_START, os.environ.get("MAVEN_OPTS", "")])})
+
+    pom = suite.ROOT / "clients" / "java" / "pom.xml"
+    return programs.fetched(suite.BUILD, "spring-boot-4", sources.digest(pom), fetch)
+
+
+def classpath(name, boot):
+    """The client's classes are the same on both versions."""
     built = suite.adapter("java").parent
-    jars = [jar for jar in (built / "dependencies").read_text().split(":")
+    jars = [jar for jar in ((boot4() if boot == 4 else built) / "dependencies").read_text().split(":")
             if re.match(JARS[name], os.path.basename(jar))]
     return ":".join([".", str(built / "classes"), *jars])
 
 
-def serve(stack, name, files, *arguments, **environment):
+def serve(stack, name, files, *arguments, profile=None, boot=3):
     """Compiles and starts an example in a folder of its own. Returns its port."""
     folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+    path = classpath(name, boot)
+    if profile:
+        (folder / "check").symlink_to(profile)
     for file, text in {f"{name}.java": example(f"{name}.java"), **files}.items():
         (folder / file).write_text(text)
-    subprocess.run(["javac", *(f"-J{option}" for option in QUICK_START), "-proc:none", "-cp", classpath(name),
+    subprocess.run(["javac", *(f"-J{option}" for option in QUICK_START), "-proc:none", "-cp", path,
                     "-d", ".", *folder.glob("*.java")], cwd=folder, check=True)
     log = folder / "log"
     with log.open("w") as output:
         process = stack.enter_context(subprocess.Popen(
-            ["java", *QUICK_START, f"-Djava.io.tmpdir={folder}", "-cp", classpath(name), *arguments], cwd=folder,
-            env={**os.environ, **environment}, stdin=subprocess.DEVNULL, stdout=output, stderr=output))
+            ["java", *QUICK_START, f"-Djava.io.tmpdir={folder}", "-cp", path, *arguments], cwd=folder,
+            stdin=subprocess.DEVNULL, stdout=output, stderr=output))
     stack.callback(process.kill)
     LOGS[process] = log
     stack.callback(LOGS.pop, process, None)
@@ -87,6 +106,7 @@ def serve(stack, name, files, *arguments, **environment):
         assert process.poll() is None, log.read_text()
         return re.search(r"started on port (\d+)", log.read_text())
     cluster.until(f"{name} has started", port)
+    assert name == "Limits" or f"(v{boot}." in log.read_text(), log.read_text()
     return int(port()[1])
 
 
@@ -117,18 +137,85 @@ class Caller:
             raise
         return response.status, response.read().decode()
 
+    def sign_in(self, user: str, password: str) -> int:
+        """Fills in Spring Security's form, and keeps the session."""
+        def send(method: str, body: str | None = None) -> tuple[int, str]:
+            self.connection.request(method, "/login", body,
+                                    self.headers | {"Content-Type": "application/x-www-form-urlencoded"})
+            response = self.connection.getresponse()
+            if cookie := response.getheader("Set-Cookie"):
+                self.headers["Cookie"] = cookie.partition(";")[0]
+            return response.status, response.read().decode()
+
+        token = re.search(r'name="_csrf".* value="(.*?)"', send("GET")[1])[1]
+        return send("POST", f"username={user}&password={password}&_csrf={token}")[0]
+
     def statuses(self, times, path="/export"):
         with contextlib.closing(self.connection):
             return [self.get(path)[0] for _ in range(times)]
 
 
+class FromInit(unittest.TestCase):
+    """With the README's own limits and arguments, on Spring Boot 4."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        stack = cls.enterClassContext(contextlib.ExitStack())
+        cls.profile = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()), "check")
+        limits = example("shop-limits.yaml") + MORE_LIMITS
+        stack.enter_context(initialized.running(suite.BUILD, limits, cls.profile.parent))
+        options = ["--server.address=127.0.0.1", "--server.port=0", "--headroom.timeout=12s"]
+        arguments = re.search(r"Start it with `(.*?)`", README)[1].split()
+        cls.shop = serve(stack, "Shop", {}, "shop.Shop", *arguments, *options, profile=cls.profile, boot=4)
+        routes = example("application.yaml").replace("8080", str(cls.shop))
+        cls.edge = serve(stack, "Edge", {"application.yaml": routes}, "edge.Edge", *options, profile=cls.profile,
+                         boot=4)
+
+    def spend(self, cost: int, *attributes: str) -> None:
+        programs.run([suite.BUILD / "headroom", "check", "--profile", self.profile, "--cost", str(cost), *attributes])
+
+    def browser(self, address: str) -> Caller:
+        caller = Caller(self.shop)
+        caller.headers["X-Forwarded-For"] = address
+        self.addCleanup(caller.connection.close)
+        return caller
+
+    def test_both_examples_limit(self) -> None:
+        key = suite.new_key()
+        self.assertEqual(Caller(self.shop, key).statuses(3), [200, 200, 429])
+        self.spend(100000 - 6, f"api_key={key}", "route=shop")
+        self.assertEqual(Caller(self.edge, f"pro-{key}", key=key).statuses(4), [200, 200, 200, 429])
+
+    def test_a_user_who_has_spent_the_quota_signs_in_to_pay(self) -> None:
+        self.assertEqual(Caller(self.shop, "ann").statuses(3), [200, 200, 429])
+        browser = self.browser("198.51.100.1")
+        self.assertEqual(browser.sign_in("ann", "secret"), 302)
+        self.assertEqual((browser.get("/billing"), browser.get()[0]), ((200, "pay here"), 429))
+
+    def test_wrong_passwords_are_limited(self) -> None:
+        browser = self.browser("198.51.100.2")
+        self.assertEqual([browser.sign_in("bob", password) for password in ["wrong"] * 11 + ["secret"]],
+                         [302] * 10 + [429] * 2)
+        guesser = Caller(self.shop, "bob", "wrong")
+        guesser.headers["X-Forwarded-For"] = "198.51.100.3"
+        self.spend(1000 - 3, "ip=198.51.100.3")
+        self.assertEqual(set(guesser.statuses(20, "/billing")), {401, 429})
+
+    def test_the_filter_without_spring(self) -> None:
+        stack = self.enterContext(contextlib.ExitStack())
+        port = serve(stack, "Limits", {"Container.java": CONTAINER}, "Container", profile=self.profile)
+        self.assertEqual(Caller(port, key=suite.new_key()).statuses(3, "/file"), [404, 404, 429])
+
+
 class Examples(unittest.TestCase):
+    """Against three nodes, on Spring Boot 3. All load comes from one address, so the limits by address are left out."""
+
     @classmethod
     def setUpClass(cls):
         suite.adapter("java")
         stack = cls.enterClassContext(contextlib.ExitStack())
-        cls.region = suite.new_region(stack, example("shop-limits.yaml") + MORE_LIMITS, size=3,
-                                      deadline=cluster.COUNTING_DEADLINE).start()
+        limits = re.sub(r".*key: ip.*\n", "", example("shop-limits.yaml")) + MORE_LIMITS
+        cls.region = suite.new_region(stack, limits, size=3, deadline=cluster.COUNTING_DEADLINE).start()
         nodes = ",".join(node.address for node in cls.region.nodes)
         access = suite.access(cls.region.nodes[0])
         # Failing open would hide a broken failover. The timeout is longer than the default, for a busy machine.
@@ -136,7 +223,7 @@ class Examples(unittest.TestCase):
                    f"--headroom.token={access['token']}", f"--headroom.tls-ca={access['tls_ca']}",
                    "--headroom.fail-mode=closed", "--headroom.timeout=12s"]
         cls.shop = serve(stack, "Shop", {}, "shop.Shop", *options)
-        routes = example("application.yaml").replace("8080", str(cls.shop))
+        routes = example("application.yaml").replace("8080", str(cls.shop)).replace("headroom.profile: check\n", "")
         cls.edge = serve(stack, "Edge", {"application.yaml": routes}, "-Dreactor.netty.ioWorkerCount=1", "edge.Edge",
                          *options)
 
@@ -224,13 +311,6 @@ class Examples(unittest.TestCase):
         self.assertEqual([(self.used("per-key", api_key=key), self.used("per-user", user=f"pro-{key}", plan="pro"))
                           for key in outcomes],
                          [(2 * len(statuses), 10 * len(statuses)) for statuses in outcomes.values()])
-
-    def test_the_filter_without_spring(self):
-        stack = self.enterContext(contextlib.ExitStack())
-        omit = "auth", "tls.rpc"  # the README's listener has neither
-        [node] = suite.new_region(stack, example("shop-limits.yaml") + MORE_LIMITS, omit=omit).start().nodes
-        port = serve(stack, "Limits", {"Container.java": CONTAINER}, "Container", HEADROOM_NODES=node.address)
-        self.assertEqual(Caller(port, key=suite.new_key()).statuses(3, "/file"), [404, 404, 429])
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@ import sys
 import tempfile
 import unittest
 
+import initialized
 import programs
 import sources
 
@@ -112,6 +113,7 @@ class NodeClient(unittest.TestCase):
     def run_the_readme(self, folder):
         *servers, client, tests = blocks("js")
         self.assertEqual(len(servers), 4)
+        self.assertIn("check/", servers[0])
         for script in (folder / "example.mjs", folder / "example.cjs"):
             for code in servers:
                 with self.example(script, code), started(folder, r"port: (\d+)", "node", script) as port:
@@ -132,10 +134,15 @@ class NodeClient(unittest.TestCase):
 
     @contextlib.contextmanager
     def example(self, script, code):
-        """Writes the code for a new node, and gives that node's address. The README's code has no TLS or token."""
-        with started(script.parent, r"headroomd: rpc ([\d.:]+)", HEADROOMD, "--dev", "--rpc", "127.0.0.1:0",
-                     "--limits", "limits.yaml", "--data", tempfile.mkdtemp(dir=self.folder)) as address:
-            code = re.sub(r"10\.0\.0\.\d:7400", address, code)
+        """Writes the code for a new node. Gives that node's address, unless the code reads a profile."""
+        if "check/" in code:
+            node = initialized.running(HEADROOMD.parent, LIMITS, script.parent)
+        else:
+            node = started(script.parent, r"headroomd: rpc ([\d.:]+)", HEADROOMD, "--dev", "--rpc", "127.0.0.1:0",
+                           "--limits", "limits.yaml", "--data", tempfile.mkdtemp(dir=self.folder))
+        with node as address:
+            if address:
+                code = re.sub(r"10\.0\.0\.\d:7400", address, code)
             for written, local in LISTEN.items():
                 code = code.replace(written, local)
             if script.suffix == ".cjs":

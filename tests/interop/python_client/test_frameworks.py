@@ -28,6 +28,7 @@ import headroom
 import headroom.django
 import headroom.fastapi
 import headroom.flask
+import initialized
 from django.http import FileResponse, HttpResponse, StreamingHttpResponse
 from django.urls import path
 from django.utils.decorators import method_decorator
@@ -37,7 +38,7 @@ from opentelemetry.metrics import NoOpMeter
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
-from support import ACCESS, EXAMPLES_LACK, PATIENT, ROOT, NodeCase, block, new_key
+from support import ACCESS, BUILD, EXAMPLES_LACK, PATIENT, ROOT, NodeCase, block, new_key
 from werkzeug.exceptions import HTTPException
 
 GUIDE = "docs/guides/clients.md"
@@ -385,7 +386,9 @@ class Examples(AsgiCase):
     OMIT = EXAMPLES_LACK
 
     def test_the_flask_example_reads_the_form_and_leaves_it(self):
-        client = self.example("headroom.flask")["app"].test_client()
+        self.enterContext(initialized.running(BUILD, self.LIMITS, self.folder))
+        with contextlib.chdir(self.folder):
+            client = self.example("headroom.flask")["app"].test_client()
         responses = [client.post("/login", data={"email": self.key}) for _ in range(3)]
         self.assertEqual([one.status_code for one in responses], [200, 200, 429])
         self.assertEqual((responses[0].text, responses[2].json["decided_by"]), (f"welcome, {self.key}", "users"))

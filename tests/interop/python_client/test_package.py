@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 
+import initialized
 from support import BUILD, EXAMPLES_LACK, ROOT, NodeCase, code_of
 
 INSTALLS = os.environ["HEADROOM_INSTALLS"].split(os.pathsep)  # from a wheel, and from a git URL
@@ -25,6 +26,7 @@ class Package(NodeCase):
                               stdout=subprocess.PIPE, text=True).stdout
 
     def test_the_readme(self):
+        self.enterContext(initialized.running(BUILD, self.LIMITS, self.folder))
         code = re.sub(r"10\.0\.0\.\d:7400", self.address, code_of("clients/python/README.md"))
         for number, install in enumerate(INSTALLS):
             output = self.run_python(install, code.replace('"acme"', f'"org{number}"') + "print(decision.node)")
