@@ -114,10 +114,10 @@ class GatewayTest {
         }
     }
 
-    /** A lambda would lack the method that version 5 of the gateway calls. */
-    static class Rewrite implements RewriteFunction<String, String> {
+    /** Unlike a lambda, it has the erased signatures that versions 4 and 5 of the gateway call. */
+    static class Rewrite<T> implements RewriteFunction<T, String> {
         @Override
-        public Publisher<String> apply(ServerWebExchange web, String body) {
+        public Publisher<String> apply(ServerWebExchange web, T body) {
             return Mono.just("new");
         }
     }
@@ -141,7 +141,7 @@ class GatewayTest {
                     .route(route -> route.order(-2).path("/one/custom")
                             .filters(all -> limited(all).setStatus(432)).uri(uri))
                     .route(route -> route.order(-2).path("/one/modified").filters(all -> limited(all)
-                            .modifyResponseBody(String.class, String.class, new Rewrite())).uri(uri))
+                            .modifyResponseBody(String.class, String.class, new Rewrite<>())).uri(uri))
                     .route(route -> route.order(-2).path("/one/forward")
                             .filters(MoreRoutes::limited).uri("forward:/local"))
                     .route(route -> route.order(-2).path("/one/socket")
