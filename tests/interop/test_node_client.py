@@ -23,7 +23,7 @@ HEADROOMD = pathlib.Path(sys.argv.pop(1)).resolve() / "headroomd"
 ENVIRONMENT = {**os.environ, "HEADROOMD": str(HEADROOMD), "npm_config_prefer_offline": "true",
                "npm_config_audit": "false", "npm_config_fund": "false", "npm_config_update_notifier": "false"}
 LIMITS = """limits:
-  - {name: per-address, key: ip, when: {path: /login}, rate: 2/d}
+  - {name: per-address, key: ip, when: {path: [/login, /health]}, rate: 2/d}
   - {name: per-customer, key: [ip, path], when: {path: [/export, /search]}, rate: 20/d}
   - {name: per-key, key: api_key, rate: 1/d}
   - {name: mail, key: provider, rate: 1/d}
@@ -122,6 +122,7 @@ class NodeClient(unittest.TestCase):
                     statuses = [log_in(port, headers) for _ in range(5 if "HeadroomStore" in code else 3)]
                     self.assertEqual((statuses[:2], 429 in statuses), ([admitted] * 2, True), code)
                     if "/export" in code:
+                        self.assertEqual(log_in(port, {"Accept": "*/*"}, "/health"), 200, code)
                         self.assertEqual([log_in(port, {}, "/export") for _ in range(3)], [200, 200, 429], code)
                         self.assertEqual([log_in(port, {}, "/search") for _ in range(21)], [200] * 20 + [429], code)
             with self.example(script, tests):
