@@ -51,10 +51,12 @@ class Client:
         self._active = {node: set[Exchange]() for node in self._core.nodes}  # Those that have a socket.
         # The process id of each handshake that is under way, since those from before a fork never end.
         self._handshakes = {node: list[int]() for node in self._core.nodes}
-        self._handshakes_resume_at = dict.fromkeys(self._core.nodes, time.monotonic())
+        # The nodes whose old connections answer while new ones hang, each with the time for its next handshake.
+        self._hanging: dict[Address, float] = {}
         # The calls that wait for a connection, oldest first, by process id and node.
         self._waiters = defaultdict[tuple[int, Address], deque[Future[_Connection]]](deque)
         self._completed = dict.fromkeys(self._core.nodes, 0)  # Connects and exchanges.
+        self._connects = dict.fromkeys(self._core.nodes, 0)
         self._hosts = {node: Host(node.host) for node in self._core.nodes}
 
     check = _blocking(_methods.check)
@@ -165,8 +167,8 @@ class Client:
         try:
             connection = self._connection_for(step, time_left)
             connection.carry_out(step, time_left)
-            self._give_back(step.node, connection)
             self._completed[step.node] += 1
+            self._give_back(step.node, connection)
         except OSError as problem:
             step.problem = problem
             if isinstance(problem, TimeoutError):
@@ -203,57 +205,59 @@ class Client:
                 return connection
         self._handshakes[node].append(pid)
         exchange.patience -= silence
-        completed = self._completed[node]
+        completed, connects = self._completed[node], self._connects[node]
         try:
             connection = _Connection(self._core, self._hosts[node], exchange, time_left)
         except TimeoutError:
-            if self._completed[node] != completed:  # Other connections work, so the retry waits for one of those.
-                self._handshakes_resume_at[node] = time.monotonic() + self._core.patience / 2
+            if self._completed[node] != completed and self._connects[node] == connects:
+                self._hanging[node] = time.monotonic() + self._core.patience / 2  # The retry waits for an old one.
             raise
         finally:
             exchange.patience += silence
             self._handshakes[node].remove(pid)
         self._completed[node] += 1
+        self._connects[node] += 1
+        self._hanging.pop(node, None)
         return connection
 
     def _may_connect(self, node: Address) -> bool:
-        if time.monotonic() < self._handshakes_resume_at[node]:
+        if (resume_at := self._hanging.get(node)) and time.monotonic() < resume_at:
             return False
         return not self._core.tls or self._handshakes[node].count(os.getpid()) < HANDSHAKES_MAX
 
     def _await_turn(self, exchange: Exchange, silence_max: float) -> "tuple[_Connection | None, float]":
         """Returns the connection of another call, or None when this one may connect, and for how long the node has
-        been silent. The whole wait counts against the deadline, but only the silence against the attempt."""
-        node, clock, waited = exchange.node, _clock.get(), CallClock(self._core.patience)
-        wait_max, silence, pause = exchange.deadline - clock(), 0.0, POLL_PAUSE_MIN
-        with self._in_queue(node) as offer:
-            while not (offer.done() or self._may_connect(node)) and silence < silence_max and waited() < wait_max:
-                completed = self._completed[node]
-                try:
-                    offer.result(pause)
-                except TimeoutError:
-                    if idle := self._take_idle(node):  # It came back before this call was in the queue.
-                        self._give_back(node, idle)
-                    silence = silence + pause if self._completed[node] == completed else 0.0
-                pause = min(2 * pause, POLL_PAUSE_MAX)
-        connection = None if offer.cancelled() else offer.result()
-        if not connection and (silence >= silence_max or waited() >= wait_max):
-            clock.has_waited(max(0.0, waited() - silence_max))  # The caller counts the rest.
-            raise TimeoutError
-        clock.has_waited(max(silence, waited()))
+        been silent. Only that time counts against the deadline, unless new connections hang: then all time since
+        the last handshake does."""
+        node, clock = exchange.node, _clock.get()
+        stall, stall_max = 0.0, exchange.deadline - clock()
+        connection, silence, pause = None, 0.0, POLL_PAUSE_MIN
+        while not connection and not self._may_connect(node):
+            if node in self._hanging and (stall >= stall_max or silence >= silence_max):
+                clock.has_waited(max(0.0, stall - silence_max))  # The caller counts the rest.
+                raise TimeoutError
+            if silence >= silence_max:
+                raise TimeoutError
+            completed, connects = self._completed[node], self._connects[node]
+            connection = self._await_connection(node, pause)
+            silence = silence + pause if self._completed[node] == completed else 0.0
+            stall = stall + pause if self._connects[node] == connects else 0.0
+            pause = min(2 * pause, POLL_PAUSE_MAX)
+        clock.has_waited(stall if node in self._hanging else silence)
         return connection, silence
 
-    @contextlib.contextmanager
-    def _in_queue(self, node: Address) -> "Iterator[Future[_Connection]]":
-        """The future ends up cancelled, unless another call has offered its connection."""
+    def _await_connection(self, node: Address, seconds: float) -> "_Connection | None":
+        """Handing a connection from thread to thread is slow in a crowd, so it is done only while new ones hang."""
+        if node not in self._hanging:
+            time.sleep(seconds)
+            return self._take_idle(node)
         offer, waiters = Future[_Connection](), self._waiters[os.getpid(), node]
         waiters.append(offer)
-        try:
-            yield offer
-        finally:
-            if offer.cancel():
-                with contextlib.suppress(ValueError):
-                    waiters.remove(offer)
+        with contextlib.suppress(TimeoutError):
+            return offer.result(seconds)
+        with contextlib.suppress(ValueError, IndexError):  # Another thread has changed the queue.
+            waiters.remove(offer)
+        return self._take_idle(node) if offer.cancel() else offer.result()
 
     def _give_back(self, node: Address, connection: "_Connection") -> None:
         """Calls that wait come first. Otherwise a thread that calls in a loop would keep the connection."""
