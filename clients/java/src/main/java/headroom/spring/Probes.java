@@ -1,6 +1,7 @@
 package headroom.spring;
 
 import jakarta.servlet.http.HttpServletRequest;
+import java.util.Collections;
 import java.util.List;
 import java.util.Set;
 import java.util.regex.Pattern;
@@ -17,6 +18,11 @@ final class Probes {
     /** As /actuator/mappings shows them. The handlers' classes are private, and differ between Boot 3 and 4. */
     private static final Set<String> HANDLERS =
             Set.of("Actuator web endpoint 'health'", "Actuator web endpoint 'health-path'");
+    /** What probes, proxies and tracing send. Any other header may hold a credential. */
+    private static final Pattern PLAIN_HEADER = Pattern.compile("(?i)host|user-agent|accept(-encoding|-language)?"
+            + "|connection|content-length|cache-control|pragma|te|upgrade|http2-settings|via|forwarded|x-real-ip"
+            + "|x-forwarded-(for|host|port|proto)|x-request-id|traceparent|tracestate|b3|x-amzn-trace-id"
+            + "|(x-b3|x-envoy|l5d)-.*");
 
     private final SingletonSupplier<List<Pattern>> paths;
 
@@ -44,7 +50,8 @@ final class Probes {
 
     private static boolean isAnonymousRead(HttpServletRequest request) {
         boolean isRead = request.getMethod().equals("GET") || request.getMethod().equals("HEAD");
-        return isRead && request.getHeader("Authorization") == null;
+        return isRead && request.getQueryString() == null
+                && Collections.list(request.getHeaderNames()).stream().allMatch(PLAIN_HEADER.asMatchPredicate());
     }
 
     /** The final wildcard stands for no dots or escapes, which could lead elsewhere. */

@@ -33,8 +33,11 @@ public final class UserNames {
         if (account == null) {
             return true;
         }
-        if (name.startsWith(account.getClass().getName() + "@")) {
-            return false;
+        // A lazy proxy is of a subclass, and prints as the account that it stands for.
+        for (Class<?> type = account.getClass(); type != null; type = type.getSuperclass()) {
+            if (name.startsWith(type.getName() + "@")) {
+                return false;
+            }
         }
         if (name.equals(account.toString())) {
             namedByText.log(account.getClass().getName());

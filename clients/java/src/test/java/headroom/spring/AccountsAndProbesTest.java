@@ -1,6 +1,7 @@
 package headroom.spring;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import headroom.Event;
@@ -9,6 +10,10 @@ import headroom.junit.HeadroomNode;
 import headroom.servlet.Identity;
 import jakarta.servlet.Filter;
 import jakarta.servlet.http.HttpServletRequest;
+import java.io.IOException;
+import java.net.HttpURLConnection;
+import java.net.Proxy;
+import java.net.URI;
 import java.net.http.HttpResponse;
 import java.util.Collections;
 import java.util.List;
@@ -135,6 +140,18 @@ class AccountsAndProbesTest {
     }
 
     @Test
+    void aProxyOfAnAccountWithoutANameHasNoName() {
+        Account proxy = new Account() {
+            @Override
+            public String toString() {
+                return new Account().toString();
+            }
+        };
+        assertFalse(new UserNames("").hasName(
+                UsernamePasswordAuthenticationToken.authenticated(proxy, null, List.of())));
+    }
+
+    @Test
     void anAccountNeedsNoNameWithAnIdentityOrWithoutALimitByUser() {
         assertEquals(List.of(200, 200, 429), caller.statuses(3, "/plain", "X-Token", "nameless", "X-Id", caller.key));
         assertEquals(200, caller.send("/functional", "X-Token", "nameless").statusCode());
@@ -186,16 +203,36 @@ class AccountsAndProbesTest {
 
     @Test
     @Order(Integer.MAX_VALUE)
-    void probesNeverCallHeadroom() {
+    void probesNeverCallHeadroom() throws IOException {
         NODE.stop();
-        assertEquals(503, caller.send("/actuator").statusCode());
-        assertEquals(503, caller.send("/actuator/health/../../plain").statusCode());
-        int calls = CALLS.get();
-        for (String line : List.of("/actuator/health", "/actuator/health/liveness", "/actuator/health/readiness",
-                "/livez", "HEAD /readyz")) {
-            assertEquals(200, caller.send(line).statusCode(), line);
+        for (String path : List.of("/actuator", "/actuator/health/../../plain", "/livez?access_token=guess")) {
+            assertEquals(503, probe("GET", path, Map.of()), path);
         }
+        for (String header : List.of("X-Api-Key", "Cookie", "X-Secret")) {
+            assertEquals(503, probe("GET", "/livez", Map.of(header, "a=guess")), header);
+        }
+        int calls = CALLS.get();
+        for (String path : List.of("/actuator/health", "/actuator/health/liveness", "/actuator/health/readiness",
+                "/livez")) {
+            assertEquals(200, probe("GET", path, Map.of()), path);
+        }
+        assertEquals(200, probe("HEAD", "/readyz", Map.of("X-Request-Id", "1")));
         assertEquals(calls, CALLS.get());
+    }
+
+    /** Unlike a Caller, it sends no API key. */
+    private static int probe(String method, String path, Map<String, String> headers) throws IOException {
+        String port = application.getEnvironment().getRequiredProperty("local.server.port");
+        URI address = URI.create("http://127.0.0.1:" + port + "/shop" + path);
+        HttpURLConnection request = (HttpURLConnection) address.toURL().openConnection(Proxy.NO_PROXY);
+        request.setRequestMethod(method);
+        request.setRequestProperty("Accept", "*/*");
+        headers.forEach(request::setRequestProperty);
+        try {
+            return request.getResponseCode();
+        } finally {
+            request.disconnect();
+        }
     }
 
     private static void awaitWarning(String pattern) {

@@ -186,7 +186,7 @@ class SpringTest {
 
             assertEquals(List.of(200, 200, 429),
                     callerOf(guarded, "local.management.port", "").statuses(3, "/actuator/stock"));
-            assertEquals(List.of(200, 200, 200),
+            assertEquals(List.of(200, 200, 429), // A request with an API key is no probe.
                     callerOf(guarded, "local.management.port", "").statuses(3, "/actuator/health"));
         }
     }
