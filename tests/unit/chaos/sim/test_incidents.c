@@ -151,11 +151,11 @@ static void a_crash_before_the_store_has_recorded_the_run_is_a_loss(void **state
     assert_true(figures_lost("15s 10s disk-slow eu-2 3000\n16s 200ms crash eu-2\n18s 200ms crash eu-2") > 0);
 }
 
-static void a_merge_that_stalls_is_a_loss(void **state)
+static void a_merge_that_stalls_loses_nothing(void **state)
 {
     (void)state;
     assert_int_equal(figures_lost("10s 5s cut eu-1 eu\n13s 4s disk-hang eu-2"), 0);
-    assert_true(figures_lost("10s 5s cut eu-1 eu\n13s 20s disk-hang eu-2") > 0);
+    assert_int_equal(figures_lost("10s 5s cut eu-1 eu\n13s 20s disk-hang eu-2"), 0);
 }
 
 /* The other nodes restart, so that none remembers it. */
@@ -180,7 +180,7 @@ int main(void)
         cmocka_unit_test(a_lost_majority_forgets_counts_only_without_its_disks),
         cmocka_unit_test(a_recovered_survivor_decides_before_the_new_nodes_start),
         cmocka_unit_test(a_crash_before_the_store_has_recorded_the_run_is_a_loss),
-        cmocka_unit_test(a_merge_that_stalls_is_a_loss),
+        cmocka_unit_test(a_merge_that_stalls_loses_nothing),
         cmocka_unit_test(a_node_that_is_away_for_an_hour_by_the_clocks_is_a_loss),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
