@@ -231,7 +231,7 @@ static uint32_t offered_by(const struct sim *sim, uint32_t node)
     return hr_ownership_counts(sim->nodes[node].ownership, 0).offered;
 }
 
-static void a_standby_that_stops_just_after_its_owners_crash_brings_its_copy_back(void **state)
+static void a_standby_that_stops_just_after_its_owners_crash_loses_no_count(void **state)
 {
     (void)state;
     struct scene scene = open_scene(4); /* the owner is not the leader, so the standby is replaced at once */
@@ -239,7 +239,7 @@ static void a_standby_that_stops_just_after_its_owners_crash_brings_its_copy_bac
     region_crash(scene.sim, scene.owner);
     region_leave(scene.sim, scene.standby);
     region_run(scene.sim, SECONDS(4));
-    assert_int_equal(settled_count(scene.sim), 0);
+    assert_int_equal(settled_count(scene.sim), 100);
     region_start(scene.sim, scene.standby);
     assert_int_equal(settled_count(scene.sim), 100);
     assert_int_equal(offered_by(scene.sim, scene.standby), 0);
@@ -332,7 +332,7 @@ int main(void)
         cmocka_unit_test(an_ordinary_failover_charges_nothing_more),
         cmocka_unit_test(a_restored_backup_is_not_counted_twice),
         cmocka_unit_test(a_node_that_founded_its_own_region_brings_its_spending),
-        cmocka_unit_test(a_standby_that_stops_just_after_its_owners_crash_brings_its_copy_back),
+        cmocka_unit_test(a_standby_that_stops_just_after_its_owners_crash_loses_no_count),
         cmocka_unit_test(an_outdated_copy_is_not_merged_after_clean_moves),
         cmocka_unit_test(no_timer_ends_custody),
         cmocka_unit_test(the_receipt_waits_for_the_holders_store),
