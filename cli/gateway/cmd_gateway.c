@@ -1,6 +1,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "cli/commands.h"
 #include "cli/gateway/gateway.h"
 
@@ -8,9 +9,9 @@
 #define EXAMPLE "gateway nginx prod --region eu --app 127.0.0.1:8080 --out gw"
 #define CAPACITY_DEFAULT 4000
 
-/* Below the ports that Linux gives to outgoing connections. */
+/* Below the ports that Linux gives to outgoing connections. The count is a prime, so 8000 and 18000 differ. */
 #define INNER_PORT_FIRST 20000
-#define INNER_PORT_COUNT 10000
+#define INNER_PORT_COUNT 9973
 
 static const struct hr_help help = {
     .before = "usage: headroom gateway KIND FOLDER --app ADDRESS --out FOLDER [OPTION...]\n"
@@ -124,13 +125,13 @@ static bool is_port_taken(const struct hr_gateway *gateway, const struct hr_init
 static struct hr_address inner_address(const struct hr_gateway *gateway, const struct hr_init_plan *plan)
 {
     struct hr_address inner = {.host = "127.0.0.1"};
+    uint64_t number = gateway->listen.port;
     if (strncmp(gateway->listen.host, "127.", strlen("127.")) == 0) {
         inner = gateway->listen;
+    } else if (strcmp(gateway->listen.host, "0.0.0.0") != 0) {
+        number += (uint32_t)hr_plain_hash(gateway->listen.host, strlen(gateway->listen.host), 0);
     }
-    inner.port = (uint16_t)(INNER_PORT_FIRST + gateway->listen.port % INNER_PORT_COUNT);
-    if (inner.port == gateway->listen.port) {
-        inner.port -= INNER_PORT_COUNT;
-    }
+    inner.port = (uint16_t)(INNER_PORT_FIRST + number % INNER_PORT_COUNT);
     while (is_port_taken(gateway, plan, inner.port)) {
         inner.port++;
     }
@@ -232,6 +233,7 @@ static void print_instructions(const struct hr_gateway *gateway, const struct hr
     }
     (void)printf(".\nWhen no node answers, requests %s.\n", gateway->fails_closed ? "are refused" : "pass unlimited");
     (void)puts("It bounds the concurrent checks. If honest callers meet a bound, raise --capacity.");
+    (void)puts("If it reaches the nodes from a public address, list that address in api.trusted_proxies.");
     if (gateway->api.hold_slots) {
         (void)puts("note: api.hold_slots is on, but this gateway releases no slots; each is held until its ttl ends");
     }

@@ -22,6 +22,7 @@ struct hr_gateway {
     char region[HR_CONFIG_NAME_BYTES_MAX + 1];
     uint32_t node_count;
     struct hr_address nodes[HR_INIT_NODES_MAX]; /* of the HTTP API */
+    bool nodes_use_ipv6;                        /* some node may be reachable over IPv6 */
     uint32_t connections_max;                   /* of all these nodes together */
     struct hr_api_config api;                   /* the first node's, with the longest max_delay */
     uint32_t header_count;

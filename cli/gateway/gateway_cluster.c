@@ -158,6 +158,8 @@ static bool add_address(struct reader *r)
     (void)snprintf(address->host, sizeof(address->host), "%s",
                    hr_init_host_without_localhost(has_own_host ? api->host : advertised->host));
     address->port = api->port;
+    r->gateway->nodes_use_ipv6 |=
+        strchr(api->host, ':') != NULL || strchr(address->host, ':') != NULL || hr_gateway_host_is_name(api);
     return true;
 }
 

@@ -127,6 +127,7 @@ bool hr_gateway_print(const struct hr_gateway *gateway, const struct hr_gateway_
         {"app_has_name", .number = hr_gateway_host_is_name(&gateway->app)},
         {"nodes", .number = gateway->node_count, .items = storage.nodes},
         {"nodes_have_names", .number = storage.nodes_have_names},
+        {"nodes_use_ipv6", .number = gateway->nodes_use_ipv6},
         {"headers", .number = gateway->header_count, .items = storage.headers},
         {"key_header", .text = gateway->headers[0]},
         {"key_variable", .text = storage.key_variable},

@@ -25,6 +25,7 @@ from gateway import Gateway, cluster, expect, new_key
 from test_gateways import BUILD, CADDY, PACKAGES, TRAEFIK
 
 Headers = list[tuple[str, str]]
+Change = Callable[[pathlib.Path], None]  # of the written folder
 ALL_CHECKS, KEY_CHECKS = 128, 64  # the bounds of the lowest capacity
 LIMITS = """limits:
   - {name: per-key, key: [api_key], algorithm: sliding_log, rate: 5/h, when: {path: [/, /keyed]}}
@@ -63,6 +64,14 @@ def answered(connections: list[socket.socket]) -> list[bytes]:
         poll.register(connection, select.POLLIN)
     ready = dict(poll.poll(0))
     return [one.recv(12, socket.MSG_PEEK)[9:] for one in connections if one.fileno() in ready]
+
+
+def replace(old: str, new: str) -> Change:
+    def change(folder: pathlib.Path) -> None:
+        for file in folder.iterdir():
+            text = file.read_text().replace(old, new)
+            file.write_text(text.replace(old.replace("\n", r"\n"), new.replace("\n", r"\n")) if "\n" in old else text)
+    return change
 
 
 class Common(unittest.TestCase):
@@ -109,7 +118,7 @@ class Common(unittest.TestCase):
         for name in names:
             cluster.until(f"{name} has settled", lambda name=name: is_settled(name))
 
-    def launch(self, kind: str, *options: str, change: Callable[[pathlib.Path], None] | None = None) -> Gateway:
+    def launch(self, kind: str, *options: str, change: Change | None = None) -> Gateway:
         """The folder is moved first, as to another machine."""
         address = f"{self.host}:{next(self.ports)}"
         command = GUIDE_COMMAND.replace("nginx", kind.split("-")[0]).replace("127.0.0.1:8080", self.upstream.address)
@@ -123,8 +132,8 @@ class Common(unittest.TestCase):
         self.requests[proxy] = request
         return proxy
 
-    def limiting(self, kind: str, *options: str) -> Gateway:
-        proxy = self.launch(kind, *options)
+    def limiting(self, kind: str, *options: str, change: Change | None = None) -> Gateway:
+        proxy = self.launch(kind, *options, change=change)
         try:
             proxy.wait_until_limiting()
         except AssertionError:
@@ -190,13 +199,6 @@ class All(Common):
                     gateway.check_hostile_requests(proxy, self.upstream, cases)
 
     def test_a_node_with_another_name_or_ca_is_not_trusted(self) -> None:
-        def replace(old: str, new: str) -> Callable[[pathlib.Path], None]:
-            def change(folder: pathlib.Path) -> None:
-                for file in folder.iterdir():
-                    text = file.read_text().replace(old, new)
-                    file.write_text(text.replace(old.replace("\n", r"\n"), new.replace("\n", r"\n")))
-            return change
-
         self.start_cluster(1)
         ca, other = self.folder / "prod/ca/ca.pem", pathlib.Path(gateway.other_ca(self.folder))
         for change in replace("headroom.internal", "other.internal"), replace(ca.read_text(), other.read_text()):
@@ -226,8 +228,8 @@ class All(Common):
     def checks(self) -> int:
         return json.loads(self.headroom("status", "--json", "--profile", "eu-1/client"))["decisions"]
 
-    def check_flood_is_bounded(self, kind: str) -> None:
-        proxy = self.limiting(kind, "--capacity", "100")
+    def check_flood_is_bounded(self, kind: str, change: Change | None = None) -> None:
+        proxy = self.limiting(kind, "--capacity", "100", change=change)
         refuses = kind in ("nginx", "haproxy", "traefik")  # the others queue
         with contextlib.ExitStack() as stack:
             before = self.checks()
@@ -249,6 +251,17 @@ class All(Common):
         for kind in self.KINDS:
             with self.subTest(kind):
                 self.check_flood_is_bounded(kind)
+
+    def test_nginx_takes_a_names_unused_ipv6_address_for_no_outage(self) -> None:
+        """nginx makes a server of each address of a name."""
+        self.start_cluster(1, "api: {max_delay: 1m}")
+        self.check_flood_is_bounded("nginx", replace("least_conn;", "least_conn; server [::1]:1 backup max_fails=0;"))
+
+    def test_haproxy_tells_clients_apart_with_forwardfor_in_its_defaults(self) -> None:
+        self.start_cluster(1)
+        proxy = self.limiting("haproxy", change=replace("\ndefaults\n", "\ndefaults\n    option forwardfor\n"))
+        for _ in range(2):
+            gateway.spend(proxy, "/login", source=gateway.new_source())
 
 
 if __name__ == "__main__":

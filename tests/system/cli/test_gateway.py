@@ -69,6 +69,11 @@ class Gateway(made_cluster.Case):
         ]:
             self.assertIn(expected, self.generate("NGINX", option, value))
 
+    def test_gateways_on_one_machine_get_different_inner_addresses(self) -> None:
+        public = "8000", "18000", "10.0.0.1:8000", "10.0.0.2:8000", "[::]:8000", "127.0.0.2:8000"
+        inner = {re.findall(r"lua.headroom (\S+)", self.generate("haproxy", "--listen", one))[0] for one in public}
+        self.assertEqual(len(inner), len(public))
+
     def test_the_printed_command_quotes_the_folder(self) -> None:
         name = "-it's $a folder"
         change = re.findall(r"  (cd .*) && ", self.prints("gateway", "caddy", *USUAL, f"--out={name}"))[0]
