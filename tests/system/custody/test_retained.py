@@ -1,6 +1,8 @@
 """Counters for which the new owner has no room stay with their former owner, and block nothing.
 
 Run as region/case.py describes."""
+import subprocess
+
 import case
 import cluster
 import quotas
@@ -72,6 +74,21 @@ class Retained(case.Case):
         small.write()
         small.start()
         self.assert_recovered(region, periodic + strict)
+
+    def test_a_node_does_not_start_with_a_pool_too_small_for_the_counters_that_it_holds(self) -> None:
+        spent = quotas.keys(3000)
+        region = self.start(spent, size=2)
+        for node in region.nodes:
+            node.kill()
+        node.write(counters=1000)
+        refused = subprocess.run([region.program, "--config", node.file], capture_output=True, text=True, check=False,
+                                 timeout=cluster.START_S_MAX)
+        self.assertNotEqual(refused.returncode, 0)
+        self.assertIn("memory.counters is too low", refused.stderr)
+
+        node.write()
+        quotas.start(region)
+        quotas.assert_spent(region, spent)
 
 
 if __name__ == "__main__":

@@ -308,8 +308,8 @@ static void the_receipt_waits_for_the_holders_store(void **state)
 static void only_redundant_counters_are_covered_across_a_crash_or_an_older_node(void **state)
 {
     (void)state;
-    for (uint8_t kind = 0; kind < HR_CUSTODY_KINDS; kind++) {
-        const struct hr_custody custody = {.kind = kind, .id = {10, 2}}, unknown = {.kind = kind};
+    for (uint32_t kind = 0; kind < HR_CUSTODY_KINDS; kind++) {
+        const struct hr_custody custody = {.kind = (uint8_t)kind, .id = {10, 2}}, unknown = {.kind = (uint8_t)kind};
         const bool is_redundant = kind == HR_CUSTODY_REDUNDANT;
         assert_true(hr_custody_is_covered(&custody, custody.id));
         assert_false(hr_custody_is_covered(&custody, (struct hr_replication_id){12, 2}));
