@@ -5,8 +5,8 @@
  * counters overwrite the copies, so the record never makes this node the holder of counters that the store does not
  * have yet.
  *
- * Custody: version 1, cluster id 8, version 8 of the map, the room for counters 8, and what recovery_record.c writes.
- * It has a kind of its own, which earlier releases ignore.
+ * Custody: version 1, cluster id 8, version 8 of the map, the room for counters 8, has_lost_store 1, and what
+ * recovery_record.c writes. It has a kind of its own, which earlier releases ignore.
  *
  * Succession, for each half of the partitions, and only with shared strict caps: version 1, cluster id 8, version 8 of
  * the map, then for each partition its predecessors 4 and 4, own_since 4, own_name 4 and is_pinned 1.
@@ -25,7 +25,7 @@
 #define HALF (HR_PARTITIONS / 2)
 #define HEAD_BYTES 17
 #define SUCCESSION_BYTES (HEAD_BYTES + 17 * HALF)
-#define CUSTODY_BYTES (HEAD_BYTES + 8 + HR_RECOVERY_RECORD_BYTES)
+#define CUSTODY_BYTES (HEAD_BYTES + 9 + HR_RECOVERY_RECORD_BYTES)
 
 static_assert(SUCCESSION_BYTES <= HR_OWNERSHIP_RECORD_BYTES_MAX, "a half fits into a record");
 static_assert(CUSTODY_BYTES <= HR_OWNERSHIP_RECORD_BYTES_MAX, "custody fits into a record");
@@ -109,6 +109,7 @@ static void put_custody(struct hr_ownership *ownership, struct hr_store_batch *b
 {
     struct hr_le_writer writer = begin_record(ownership);
     hr_le_write_u64(&writer, room_for_counters(&ownership->holdings));
+    hr_le_write_u8(&writer, ownership->view.has_lost_store);
     hr_recovery_write(&ownership->handover.recovery, &writer);
     put(batch, &custody_key, ownership->record, writer.used);
 }
@@ -230,6 +231,10 @@ static enum hr_err restore_custody(struct hr_ownership *ownership, struct hr_spa
     }
     if (read_map_version(&ownership->view, &reader)) {
         ownership->has_less_room = hr_le_read_u64(&reader) > room_for_counters(&ownership->holdings);
+        if (hr_le_read_u8(&reader) != 0) { /* the map record cannot tell this if all its partitions are moving */
+            ownership->view.has_lost_store = true;
+            hr_holdings_forget(&ownership->holdings);
+        }
         hr_recovery_read(&ownership->handover.recovery, &reader);
     }
     return reader.failed ? HR_E_CORRUPT : HR_OK;

@@ -127,7 +127,7 @@ static void feed_record(struct world *world, const char *name, const uint8_t *pa
 /* The record is longer than any input, so the input is repeated. */
 static void feed_custody(struct world *world, const uint8_t *part, size_t bytes)
 {
-    static uint8_t payload[25 + HR_RECOVERY_RECORD_BYTES];
+    static uint8_t payload[26 + HR_RECOVERY_RECORD_BYTES];
     const struct hr_store_key key = {.bytes = 2, .at = {HR_RECORD_CUSTODY, 'c'}};
     struct hr_le_writer writer = hr_le_writer_of(payload, sizeof(payload));
     hr_le_write_u8(&writer, 1);

@@ -246,6 +246,32 @@ static void a_standby_that_stops_just_after_its_owners_crash_loses_no_count(void
     region_free(scene.sim);
 }
 
+/* All of its partitions are moving, so its stored map alone does not show that it lacks them. */
+static void a_wiped_source_that_restarts_before_its_eviction_overwrites_no_copy(void **state)
+{
+    (void)state;
+    struct scene scene = open_scene(2);
+    struct sim *sim = scene.sim;
+    region_leave(sim, scene.owner);
+    for (int step = 0; !hr_partition_map_has_source(hr_ownership_map(sim->nodes[scene.standby].ownership)); step++) {
+        assert_true(step < 1000);
+        region_run(sim, SIM_STEP_NS);
+    }
+    region_crash(sim, scene.owner);
+    region_wipe(sim, scene.owner);
+
+    region_start(sim, scene.owner);
+    for (int step = 0; !sim->nodes[scene.owner].ownership->view.has_lost_store; step++) {
+        assert_true(step < 1000);
+        region_run(sim, SIM_STEP_NS);
+    }
+    region_run(sim, MS(150)); /* until it is stored */
+    region_crash(sim, scene.owner);
+    region_start(sim, scene.owner);
+    assert_int_equal(settled_count(sim), 100);
+    region_free(sim);
+}
+
 /* Clears the counter at its owner, as a reset and the sweep would. */
 static void clear_counter(struct sim *sim)
 {
@@ -333,6 +359,7 @@ int main(void)
         cmocka_unit_test(a_restored_backup_is_not_counted_twice),
         cmocka_unit_test(a_node_that_founded_its_own_region_brings_its_spending),
         cmocka_unit_test(a_standby_that_stops_just_after_its_owners_crash_loses_no_count),
+        cmocka_unit_test(a_wiped_source_that_restarts_before_its_eviction_overwrites_no_copy),
         cmocka_unit_test(an_outdated_copy_is_not_merged_after_clean_moves),
         cmocka_unit_test(no_timer_ends_custody),
         cmocka_unit_test(the_receipt_waits_for_the_holders_store),
