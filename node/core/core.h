@@ -99,6 +99,10 @@ enum hr_served hr_core_serve(struct hr_core *core, const struct hr_call *call, s
 /* How long requests now wait before they are read. If that is too long, checks are refused. */
 void hr_core_set_read_wait(struct hr_core *core, hr_ns wait_ns);
 
+/* Packets of the last so many nanoseconds may be unread at the next tick, as after a stall. A call times out only once
+ * everything that arrived before its deadline has been read. */
+void hr_core_set_unread_time(struct hr_core *core, hr_ns unread_ns);
+
 /* Cheap tests of whether next_answer, next_packet and an unforced next_batch may return anything. The core is quiet if
  * all three and has_map_entry are false, as they are after most events. */
 bool hr_core_has_answer(const struct hr_core *core);

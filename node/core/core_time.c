@@ -44,6 +44,13 @@ bool hr_core_is_region_due(const struct hr_core *core, struct hr_now now)
     return core->first == core && region_deadline(core) <= now.steady;
 }
 
+void hr_core_set_unread_time(struct hr_core *core, hr_ns unread_ns)
+{
+    if (core->router != NULL) {
+        hr_holds_set_unread_time(core->holds, unread_ns);
+    }
+}
+
 static void tick_routing(struct hr_core *core, struct hr_now now)
 {
     hr_router_note_start(core->router, hr_core_wait_reason(core) != HR_WAIT_NONE, now.steady);

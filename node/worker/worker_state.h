@@ -72,6 +72,7 @@ struct hr_worker {
     hr_ns retry_at;     /* SAVING: earliest retry after a store failure */
     hr_ns phase_ends_at;
     hr_ns timer_is_for;
+    hr_ns ticked_at; /* in the last turn; the loop has polled its sockets since */
     struct hr_mailbox mailbox;
     uint32_t handles; /* number of the handles below that are still open */
     struct hr_worker_listener listeners[HR_DOOR_COUNT];

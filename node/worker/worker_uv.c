@@ -33,6 +33,8 @@ static struct hr_now take_events(struct hr_worker *worker, struct hr_now now)
         hr_core_tick_region(worker->config.core, now);
         hr_worker_resume_others(worker);
     }
+    hr_core_set_unread_time(worker->config.core, now.steady - worker->ticked_at);
+    worker->ticked_at = now.steady;
     hr_core_tick(worker->config.core, now);
     return now;
 }

@@ -14,9 +14,10 @@ struct hr_commit_context {
     struct hr_holds_config config;
     struct hr_journal *journal;
     struct hr_holds_counts counts;
-    hr_ns wake_at;  /* no timer is due before this */
-    uint64_t clock; /* the highest priority given out or seen */
-    uint64_t view;  /* the members' view + 1 when region_level was computed */
+    hr_ns wake_at;   /* no timer is due before this */
+    hr_ns unread_ns; /* messages of that much time before now may be unread */
+    uint64_t clock;  /* the highest priority given out or seen */
+    uint64_t view;   /* the members' view + 1 when region_level was computed */
     uint32_t region_level;
     struct hr_retry_budgets {
         hr_ns owner_full_at, standby_full_at; /* for HOLD and for STANDBY_HOLD */

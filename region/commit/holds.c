@@ -177,6 +177,16 @@ void hr_holds_tick(struct hr_holds *holds, struct hr_now now)
     hr_holds_wake(holds, now);
 }
 
+void hr_holds_set_unread_time(struct hr_holds *holds, hr_ns unread_ns)
+{
+    holds->context.unread_ns = unread_ns;
+}
+
+hr_ns hr_holds_read_until(const struct hr_holds *holds, hr_ns now)
+{
+    return now - holds->context.unread_ns;
+}
+
 void hr_holds_drain(struct hr_holds *holds, struct hr_now now)
 {
     hr_coordinator_drain(&holds->coordinator, now);

@@ -198,6 +198,11 @@ void hr_holds_wake(struct hr_holds *holds, struct hr_now now);
 void hr_holds_tick(struct hr_holds *holds, struct hr_now now);
 hr_ns hr_holds_deadline(const struct hr_holds *holds); /* may be early */
 
+/* Messages of the last so many nanoseconds may be unread. read_until is the time before that: an answer is missing only
+ * if its deadline is no later. */
+void hr_holds_set_unread_time(struct hr_holds *holds, hr_ns unread_ns);
+hr_ns hr_holds_read_until(const struct hr_holds *holds, hr_ns now);
+
 /* Before a clean stop: ends all requests and holds, and leaves their outcome to the journals. */
 void hr_holds_drain(struct hr_holds *holds, struct hr_now now);
 

@@ -276,9 +276,10 @@ bool hr_router_next_answer(struct hr_router *router, struct hr_packer *out, stru
 
 static void tick_job(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
+    const bool has_timed_out = hr_holds_read_until(router->config.holds, now) >= job->deadline;
     if (job->state == HR_JOB_DEFERRED && now >= job->resume_at) {
         hr_job_make_ready(router, job);
-    } else if (job->state == HR_JOB_ASKING && job->hops == 0 && now >= job->deadline && !hr_defect(SILENCE_WAITS)) {
+    } else if (job->state == HR_JOB_ASKING && job->hops == 0 && has_timed_out && !hr_defect(SILENCE_WAITS)) {
         hr_job_give_up_on_target(router, job, now);
     } else if (job->state == HR_JOB_PARKED && hr_job_is_late(job, now)) {
         hr_job_put_off(router, job);
