@@ -98,7 +98,8 @@ static bool review(struct hr_hand *hand, uint32_t p, enum hr_memory_level *level
     if (has_room_to_request(holdings, p, *level)) {
         return !hr_defect(SHED_STAYS) && request(hand, owner, p);
     }
-    if (*level < HR_MEMORY_SHORT || hr_defect(COPIES_CROWD)) {
+    const bool is_only_stored_here = owner->store == HR_STORE_FAILING;
+    if (*level < HR_MEMORY_SHORT || is_only_stored_here || hr_defect(COPIES_CROWD)) {
         return false;
     }
     struct hr_limiter *limiter = hr_holdings_limiter(holdings, p);
@@ -114,7 +115,7 @@ static bool is_dispensable(const struct hr_hand *hand, const struct hr_recovery 
     const struct hr_assignment *assignment = &hand->view->map.assignments[p];
     const bool is_source = hr_assignment_is_moving(assignment) && assignment->source == hand->view->self;
     return !hr_holdings_has(hand->holdings, p) && assignment->owner != hand->view->self && !is_source &&
-           !hr_recovery_keeps(recovery, p);
+           !hr_recovery_keeps(recovery, p) && !hr_recovery_is_ahead(recovery, p);
 }
 
 /* The last resort: a missing count of this node's own closes a cap now, a missing copy only after a failover. */

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "limiter/limiter_state.h"
+#include "limiter/memory/accounts.h"
 #include "region/ownership/ownership_state.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/lib/region_sim.h"
@@ -190,6 +191,37 @@ static void copies_give_way_to_customers_and_come_back(void **state)
     region_free(sim);
 }
 
+static uint32_t copies_missing_at(const struct sim *sim, uint32_t node)
+{
+    return sim->nodes[node].ownership->handover.hand.shed.missing;
+}
+
+static void a_copy_stays_while_its_owners_store_fails(void **state)
+{
+    (void)state;
+    struct sim *sim = start_region(1, 2);
+    struct hr_ownership *owner = sim->nodes[0].ownership;
+    struct fixture *standby = &sim->nodes[1].fixture;
+    serve_customers(sim, 0, 100);
+    owner->changes.counters_saved = owner->changes.counters_due;
+    hr_ownership_note_store(owner, 1, false, sim->nodes[0].fixture.now.steady);
+    region_run(sim, MS(300));
+
+    char text[64];
+    for (uint32_t customer = 100; hr_limiter_memory_level(standby->limiter) < HR_MEMORY_SHORT; customer++) {
+        if (region_owner(sim, partition_of_customer(standby, customer, text)) == 1) {
+            assert_true(fixture_take(standby, text, 1));
+        }
+    }
+    region_run(sim, SECONDS(2));
+    assert_int_equal(copies_missing_at(sim, 1), 0);
+
+    hr_ownership_counters_saved(owner, INT64_MAX);
+    region_run(sim, SECONDS(2));
+    assert_true(copies_missing_at(sim, 1) > 0);
+    region_free(sim);
+}
+
 #define BUCKETS 100
 
 /* The node that answers for a customer's bucket. Its fixture then has the decision of a peek. */
@@ -245,6 +277,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_owner_and_its_standby_have_a_copy),
         cmocka_unit_test(full_copies_are_paced),
+        cmocka_unit_test(a_copy_stays_while_its_owners_store_fails),
         cmocka_unit_test(copies_give_way_to_customers_and_come_back),
         cmocka_unit_test(changes_are_replicated_while_the_full_copy_waits),
         cmocka_unit_test(a_leave_right_after_a_restart_keeps_the_majority),
