@@ -1,6 +1,6 @@
 /* The replicated map has an entry `.missing.N` for a quota or fixed window N that has left the limits file. It holds
- * how many such caps there were until then, as 4 bytes. N counts as missing while there are fewer. Otherwise it counts
- * as renamed, so the counts under a misspelt name hold nothing up after a rollback. */
+ * how many such caps there were until then, missing ones included, as 4 bytes. N counts as missing while there are
+ * fewer. Otherwise it counts as renamed, so the counts under a misspelt name hold nothing up after a rollback. */
 #include "region/global/strict/keeper/cap_refusals.h"
 
 #include "region/global/strict/keeper/cap_keeper_state.h"
@@ -37,10 +37,25 @@ static uint32_t count_quotas(const struct hr_cap_rules *rules)
     return count;
 }
 
+/* How many quotas the rules would have with the missing ones of which this node has counts. */
+static uint32_t count_with_missing(const struct hr_cap_keeper *keeper, const struct hr_cap_rules *rules)
+{
+    const struct hr_cap_ledger *ledger = &keeper->ledger;
+    uint32_t count = count_quotas(rules);
+    for (uint32_t i = 1; i < ledger->budget.account_count; i++) {
+        const uint32_t number = ledger->account_limits[i];
+        if (ledger->budget.held[HR_POOL_COUNTERS][i] > 0 && hr_cap_rules_find(rules, number) == NULL) {
+            count = hr_max(count, read_former_count(keeper, number));
+        }
+    }
+    return count;
+}
+
 void hr_cap_note_removed_quota(struct hr_cap_keeper *keeper, uint32_t number, bool keeps_counts)
 {
-    const uint32_t count = count_quotas(&keeper->epochs.current.rules);
-    const uint32_t former = keeps_counts && count_quotas(&keeper->local.rules) < count ? count : 0;
+    const struct hr_cap_rules *before = &keeper->epochs.current.rules;
+    const bool is_missing = keeps_counts && count_quotas(&keeper->local.rules) < count_quotas(before);
+    const uint32_t former = is_missing ? count_with_missing(keeper, before) : 0;
     if (former != read_former_count(keeper, number)) {
         uint8_t name[NAME_BYTES], value[sizeof(former)];
         struct hr_le_writer writer = hr_le_writer_of(value, sizeof(value));
@@ -62,19 +77,8 @@ static bool lowers_own_share(const struct hr_cap_keeper *keeper, const uint32_t 
 
 bool hr_cap_must_hold_weights(const struct hr_cap_keeper *keeper, const uint32_t weights[HR_REGIONS_MAX])
 {
-    const struct hr_cap_ledger *ledger = &keeper->ledger;
-    if (!lowers_own_share(keeper, weights)) {
-        return false;
-    }
-    const uint32_t count = count_quotas(&keeper->local.rules);
-    for (uint32_t i = 1; i < ledger->budget.account_count; i++) {
-        const uint32_t number = ledger->account_limits[i];
-        if (ledger->budget.held[HR_POOL_COUNTERS][i] > 0 && hr_cap_rules_find(&keeper->local.rules, number) == NULL &&
-            count < read_former_count(keeper, number)) {
-            return true;
-        }
-    }
-    return false;
+    return lowers_own_share(keeper, weights) &&
+           count_quotas(&keeper->local.rules) < count_with_missing(keeper, &keeper->local.rules);
 }
 
 /* --- regions that the node file lacks --- */

@@ -1298,6 +1298,36 @@ static void new_weights_wait_for_a_missing_quota_but_not_for_a_misspelt_one(void
     close_world(world);
 }
 
+static void new_weights_wait_until_both_of_two_missing_quotas_are_back(void **state)
+{
+    static struct other_set first, second, none;
+    (void)state;
+    struct setting setting = daily(TOTAL);
+    setting.rules[BUCKET] = setting.rules[QUOTA];
+    memcpy(setting.weights, WEIGHTS(ABSENT, 1, 1), sizeof(setting.weights));
+    struct world *world = open_with(42, &setting);
+    assert_int_equal(hr_limit_set_build(&first.set, world->limits, 1, first.memory, sizeof(first.memory)), HR_OK);
+    assert_int_equal(hr_limit_set_build(&second.set, world->limits + 1, 1, second.memory, sizeof(second.memory)),
+                     HR_OK);
+    assert_int_equal(hr_limit_set_build(&none.set, world->limits, 0, none.memory, sizeof(none.memory)), HR_OK);
+    for (uint32_t i = 0; i < 4 * CUSTOMERS; i++) {
+        assert_true(spend(world, i % 2 == 0 ? EU : US, (int)(i / 2 % 2), i / 4, 5));
+    }
+
+    const struct hr_limit_set *const files[] = {&second.set, &none.set, &first.set};
+    for (size_t i = 0; i < COUNT(files); i++) {
+        reload_all(world, files[i]);
+        idle(world, 5000);
+    }
+    restart_all(world, WEIGHTS(ABSENT, 1, 0));
+    idle(world, 20000);
+    assert_true(hr_cap_keeper_refusals(hr_core_caps(world->cluster.cores[US * NODES_EACH])).holds_weights);
+
+    reload_all(world, &world->cluster.set);
+    await_adoption(world);
+    close_world(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1344,6 +1374,7 @@ int main(void)
         cmocka_unit_test(loose_usage_counts_once_after_new_weights_and_a_raise),
         cmocka_unit_test(the_bound_holds_while_weights_change),
         cmocka_unit_test(the_bound_holds_when_limits_change_amid_new_weights),
+        cmocka_unit_test(new_weights_wait_until_both_of_two_missing_quotas_are_back),
         cmocka_unit_test(new_weights_wait_for_a_missing_quota_but_not_for_a_misspelt_one),
     };
     choose_defect();
