@@ -67,7 +67,7 @@
     </dependency>
     <dependency>
       <groupId>org.springframework.security</groupId>
-      <artifactId>spring-security-core</artifactId>
+      <artifactId>spring-security-web</artifactId>
       <scope>provided</scope>
     </dependency>
     <dependency>

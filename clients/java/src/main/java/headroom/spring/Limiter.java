@@ -51,7 +51,7 @@ final class Limiter {
     private final SingletonSupplier<Identity> identity;
     private final RefusalHook hook;
     private final UserNames names = new UserNames(NAME_CURE);
-    /** Set from a sign-in until its request passes Spring Security, as one with a remember-me cookie does. */
+    /** Set from a sign-in until its request passes Spring Security, as a token filter may let it. */
     private final ThreadLocal<Boolean> signingIn = new ThreadLocal<>();
     private final LayoutWarning answeredEarly = new LayoutWarning("a filter has served a request before its check, so "
             + "a limit can replace the answer but not prevent the work; name such limits in headroom.address-limits");

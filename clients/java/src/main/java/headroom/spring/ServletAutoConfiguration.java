@@ -103,7 +103,7 @@ public class ServletAutoConfiguration {
     }
 
     @Configuration(proxyBeanMethods = false)
-    @ConditionalOnClass(name = "org.springframework.security.core.context.SecurityContextHolder")
+    @ConditionalOnClass(name = "org.springframework.security.web.SecurityFilterChain")
     static class Security {
         @Bean
         SignIns headroomSignIns(Limiter limiter) {

@@ -5,6 +5,7 @@ import org.springframework.context.ApplicationListener;
 import org.springframework.security.authentication.event.InteractiveAuthenticationSuccessEvent;
 import org.springframework.security.core.context.SecurityContext;
 import org.springframework.security.core.context.SecurityContextHolder;
+import org.springframework.security.web.authentication.AbstractAuthenticationProcessingFilter;
 
 /** Tells the limiter of each sign-in. Spring Security publishes it on the request's thread, before it answers. */
 final class SignIns implements ApplicationListener<InteractiveAuthenticationSuccessEvent> {
@@ -25,9 +26,12 @@ final class SignIns implements ApplicationListener<InteractiveAuthenticationSucc
         }
     }
 
+    /** The filters for remember-me and pre-authentication publish the event too, on ordinary requests. */
     @Override
     public void onApplicationEvent(InteractiveAuthenticationSuccessEvent event) {
-        limiter.noteSignIn();
+        if (AbstractAuthenticationProcessingFilter.class.isAssignableFrom(event.getGeneratedBy())) {
+            limiter.noteSignIn();
+        }
     }
 
     @Override

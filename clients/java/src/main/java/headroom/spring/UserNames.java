@@ -10,7 +10,8 @@ import org.springframework.util.ClassUtils;
 
 /**
  * Tells whether a user's name can be the key of a limit. Spring Security names an account of a type that it does not
- * know by its toString(), which by default differs for each object. It is public for the gateway.
+ * know by its toString(), which differs for each object unless the type overrides that or hashCode(). It is public
+ * for the gateway.
  */
 public final class UserNames {
     static final boolean HAS_SECURITY = ClassUtils.isPresent(
@@ -35,7 +36,7 @@ public final class UserNames {
         }
         // A lazy proxy is of a subclass, and prints as the account that it stands for.
         for (Class<?> type = account.getClass(); type != null; type = type.getSuperclass()) {
-            if (name.startsWith(type.getName() + "@")) {
+            if (name.startsWith(type.getName() + "@") && printsIdentityHash(name, type, account)) {
                 return false;
             }
         }
@@ -43,6 +44,11 @@ public final class UserNames {
             namedByText.log(account.getClass().getName());
         }
         return true;
+    }
+
+    private static boolean printsIdentityHash(String name, Class<?> type, Object account) {
+        return ClassUtils.getMethod(type, "hashCode").getDeclaringClass() == Object.class
+                || name.contains("@" + Integer.toHexString(System.identityHashCode(account)));
     }
 
     /** It is loaded only if Spring Security is there. */

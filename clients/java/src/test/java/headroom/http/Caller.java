@@ -57,6 +57,12 @@ public final class Caller {
         return Stream.generate(() -> send(line, headers).statusCode()).limit(times).toList();
     }
 
+    /** The status of a GET without the API key. */
+    public int statusWithoutKey(String path, String... headers) {
+        var request = HttpRequest.newBuilder(URI.create(base + path)).timeout(PATIENCE).headers(headers).build();
+        return HTTP.sendAsync(request, HttpResponse.BodyHandlers.discarding()).join().statusCode();
+    }
+
     public long used(String limit) {
         return used(limit, "api_key", key);
     }

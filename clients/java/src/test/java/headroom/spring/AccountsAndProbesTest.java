@@ -32,13 +32,18 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.springframework.boot.SpringBootVersion;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.boot.web.servlet.FilterRegistrationBean;
+import org.springframework.context.ApplicationContext;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Primary;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
 import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
+import org.springframework.security.config.annotation.web.builders.HttpSecurity;
 import org.springframework.security.core.context.SecurityContextHolder;
+import org.springframework.security.web.SecurityFilterChain;
+import org.springframework.security.web.access.intercept.AuthorizationFilter;
+import org.springframework.security.web.authentication.preauth.RequestHeaderAuthenticationFilter;
 
 /** The shop with accounts of its own, services, and Kubernetes' probes. */
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
@@ -65,6 +70,24 @@ class AccountsAndProbesTest {
     static class Account {
     }
 
+    static class Entity {
+        private final String id;
+
+        Entity(String id) {
+            this.id = id;
+        }
+
+        @Override
+        public boolean equals(Object other) {
+            return other instanceof Entity entity && id.equals(entity.id);
+        }
+
+        @Override
+        public int hashCode() {
+            return id.hashCode();
+        }
+    }
+
     record PrintableAccount(String id) {
     }
 
@@ -89,7 +112,11 @@ class AccountsAndProbesTest {
             FilterRegistrationBean<Filter> filter = new FilterRegistrationBean<>((request, response, chain) -> {
                 String token = ((HttpServletRequest) request).getHeader("X-Token");
                 if (token != null) {
-                    Object account = token.equals("nameless") ? new Account() : new PrintableAccount(token);
+                    Object account = switch (token) {
+                        case "nameless" -> new Account();
+                        case "entity-1", "entity-2" -> new Entity(token);
+                        default -> new PrintableAccount(token);
+                    };
                     SecurityContextHolder.getContext().setAuthentication(
                             UsernamePasswordAuthenticationToken.authenticated(account, null, List.of()));
                 }
@@ -97,6 +124,23 @@ class AccountsAndProbesTest {
             });
             filter.setOrder(0);
             return filter;
+        }
+
+        /** Its last filter answers, as a token endpoint does. */
+        @Bean
+        @org.springframework.core.annotation.Order(0)
+        SecurityFilterChain singleSignOn(HttpSecurity http) throws Exception {
+            RequestHeaderAuthenticationFilter header = new RequestHeaderAuthenticationFilter();
+            header.setPrincipalRequestHeader("X-Remote-User");
+            header.setExceptionIfHeaderMissing(false);
+            header.setApplicationEventPublisher(http.getSharedObject(ApplicationContext.class));
+            header.setAuthenticationManager(
+                    user -> UsernamePasswordAuthenticationToken.authenticated(user.getName(), null, List.of()));
+            Filter answer = (request, response, chain) -> response.getWriter().append("a token").close();
+            return http.securityMatcher(request -> request.getRequestURI().contains("/sso/"))
+                    .csrf(csrf -> csrf.disable()).formLogin(form -> form.loginProcessingUrl("/sso/login"))
+                    .rememberMe(cookie -> cookie.alwaysRemember(true)).addFilter(header)
+                    .addFilterAfter(answer, AuthorizationFilter.class).build();
         }
 
         @Bean
@@ -158,9 +202,29 @@ class AccountsAndProbesTest {
     }
 
     @Test
+    @Order(0) // Only the first such account is logged.
     void anAccountWithItsOwnTextIsLimitedWithAWarning() {
         assertEquals(List.of(200, 200, 429), caller.statuses(3, "/plain", "X-Token", caller.key));
         awaitWarning("toString.*Identity.*PrintableAccount");
+    }
+
+    @Test
+    void anAccountWithItsOwnHashCodeIsLimited() {
+        assertEquals(List.of(200, 200, 429), caller.statuses(3, "/plain", "X-Token", "entity-1"));
+        assertEquals(200, caller.send("/plain", "X-Token", "entity-2").statusCode());
+    }
+
+    @Test
+    void aPreAuthenticatedRequestIsNoSignIn() {
+        assertEquals(List.of(200, 200, 429), caller.statuses(3, "/sso/token", "X-Remote-User", caller.key));
+    }
+
+    @Test
+    void aRememberedUsersRequestIsNoSignIn() {
+        String cookie = caller.send("POST /sso/login?password=secret&username=" + caller.key).headers()
+                .allValues("Set-Cookie").stream().filter(line -> line.startsWith("remember-me=")).findFirst()
+                .orElseThrow().split(";")[0];
+        assertEquals(List.of(200, 200, 429), caller.statuses(3, "/sso/token", "Cookie", cookie));
     }
 
     @Test

@@ -188,6 +188,11 @@ class SpringTest {
                     callerOf(guarded, "local.management.port", "").statuses(3, "/actuator/stock"));
             assertEquals(List.of(200, 200, 429), // A request with an API key is no probe.
                     callerOf(guarded, "local.management.port", "").statuses(3, "/actuator/health"));
+
+            Caller prober = callerOf(guarded, "local.management.port", "");
+            String[] spentAddress = {"X-Forwarded-For", "198.51.100.9"};
+            assertEquals(429, prober.statusWithoutKey("/actuator/stock", spentAddress));
+            assertEquals(200, prober.statusWithoutKey("/actuator/health", spentAddress));
         }
     }
 
