@@ -19,6 +19,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
 import org.springframework.cloud.gateway.filter.GatewayFilterChain;
 import org.springframework.cloud.gateway.filter.ratelimit.RateLimiter.Response;
 import org.springframework.http.HttpStatus;
@@ -40,7 +41,7 @@ import reactor.netty.http.server.HttpServerRequest;
  * WebFilter puts this in the subscriber's context.
  */
 final class Exchange {
-    private record Admitted(Map<String, String> identity, Route route) {
+    private record Admitted(Object filter, Map<String, String> identity, Route route) {
     }
 
     /** As it was before the gateway's filters. */
@@ -86,20 +87,21 @@ final class Exchange {
         });
     }
 
-    /** A request that a Retry filter sends through the limiter again has paid already. */
-    synchronized Mono<Response> check(Gate gate, ServerHttpRequest filtered, Map<String, String> identity,
-            Route route) {
-        if (hasEnded || admitted.contains(new Admitted(identity, route))) {
+    /** A request that a Retry filter sends through the same filter again has paid already. */
+    synchronized Mono<Response> check(Object filter, Gate gate, Function<String, Incoming> requestFor,
+            Map<String, String> identity, Route route) {
+        Admitted pass = new Admitted(filter, identity, route);
+        if (hasEnded || admitted.contains(pass)) {
             return Mono.just(new Response(!hasEnded, Map.of()));
         }
         eventLoop = findEventLoop();
-        CompletableFuture<Optional<Refusal>> check = gate.check(read(filtered), identity, route, admission);
+        CompletableFuture<Optional<Refusal>> check = gate.check(requestFor, identity, route, admission);
         lastCheck = check;
         Mono<Optional<Refusal>> verdict = Mono.fromFuture(check, true)
-                .delayUntil(refusal -> refusal.map(one -> askHook(gate, filtered, one)).orElseGet(Mono::empty));
+                .delayUntil(refusal -> refusal.map(one -> askHook(gate, one)).orElseGet(Mono::empty));
         return verdict.publishOn(eventLoop).map(refusal -> {
             if (refusal.isEmpty()) {
-                admitted.add(new Admitted(identity, route));
+                admitted.add(pass);
             } else if (reply == null && refusal.get().status() != HttpStatus.TOO_MANY_REQUESTS.value()) {
                 // The filter has one status for all refusals.
                 response.beforeCommit(() -> Mono.fromRunnable(() -> response.setRawStatusCode(refusal.get().status())));
@@ -112,12 +114,12 @@ final class Exchange {
     }
 
     /** Keeps the hook's reply, if it gives one. It never fails. */
-    private Mono<Void> askHook(Gate gate, ServerHttpRequest filtered, Refusal refusal) {
+    private Mono<Void> askHook(Gate gate, Refusal refusal) {
         Optional<Decision> decision = refusal.decisionForHook();
         if (hook == null || decision.isEmpty()) {
             return Mono.empty();
         }
-        return Mono.defer(() -> hook.onRefusal(decision.get(), filtered)).subscribeOn(eventLoop).doOnNext(own -> {
+        return Mono.defer(() -> hook.onRefusal(decision.get(), request)).subscribeOn(eventLoop).doOnNext(own -> {
             reply = own;
             admission.noteReplaced(refusal);
         }).doOnError(gate::warnOfHook).onErrorComplete().then();
@@ -140,7 +142,7 @@ final class Exchange {
     }
 
     /** Takes the address from the connection. With server.forward-headers-strategy, a client can choose Spring's. */
-    private Incoming read(ServerHttpRequest filtered) {
+    Incoming read(ServerHttpRequest filtered) {
         HttpServerRequest received = ServerHttpRequestDecorator.getNativeRequest(request);
         Map<String, List<String>> receivedHeaders = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
         received.requestHeaders().names().forEach(

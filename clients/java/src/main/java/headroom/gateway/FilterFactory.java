@@ -4,6 +4,7 @@ import java.util.Objects;
 import org.springframework.beans.BeanUtils;
 import org.springframework.cloud.gateway.filter.GatewayFilter;
 import org.springframework.cloud.gateway.filter.factory.RequestRateLimiterGatewayFilterFactory;
+import org.springframework.web.server.ServerWebExchange;
 
 /**
  * The gateway's RequestRateLimiter, but each filter keeps its own arguments. The gateway gives them to the limiter by
@@ -19,6 +20,10 @@ final class FilterFactory extends RequestRateLimiterGatewayFilterFactory {
         public HeadroomRateLimiter.Config getHeadroom() {
             return headroom;
         }
+    }
+
+    /** The filter that calls the limiter, and what it has got. Routes in Java share one limiter among their filters. */
+    record Call(Object filter, ServerWebExchange web) {
     }
 
     FilterFactory(RequestRateLimiterGatewayFilterFactory stock) {
@@ -44,7 +49,8 @@ final class FilterFactory extends RequestRateLimiterGatewayFilterFactory {
             config.setRateLimiter(shared.forFilter(config.getRouteId(), arguments.headroom));
         }
         GatewayFilter stock = super.apply(config);
-        return (web, chain) -> stock.filter(web, chain)
-                .contextWrite(context -> context.put(HeadroomRateLimiter.FILTERED, web));
+        return (web, chain) -> stock
+                .filter(web, next -> chain.filter(next).contextWrite(context -> context.delete(Call.class)))
+                .contextWrite(context -> context.put(Call.class, new Call(stock, web)));
     }
 }

@@ -1,7 +1,9 @@
 package headroom.gateway;
 
 import headroom.HeadroomClient;
+import headroom.gateway.FilterFactory.Call;
 import headroom.http.Gate;
+import headroom.http.Incoming;
 import headroom.http.LayoutWarning;
 import headroom.http.Route;
 import headroom.http.Settings;
@@ -9,6 +11,7 @@ import headroom.spring.UserNames;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Function;
 import java.util.regex.Pattern;
 import org.springframework.cloud.gateway.event.FilterArgsEvent;
 import org.springframework.cloud.gateway.filter.ratelimit.AbstractRateLimiter;
@@ -21,8 +24,12 @@ import reactor.core.publisher.Mono;
  * id as "route", and the KeyResolver's key as "user". It never blocks.
  */
 public final class HeadroomRateLimiter extends AbstractRateLimiter<HeadroomRateLimiter.Config> {
+    /** Whether an attribute is read before the gateway's filters, or as the earlier ones have left it. */
+    public enum Read { ORIGINAL, FILTERED }
+
     /** What a route declares, in the filter's arguments {@code headroom.*}. */
     public static final class Config {
+        private final Map<String, Read> read = new HashMap<>();
         private Route route = Route.UNDECLARED;
         private String keyAttribute = "user";
 
@@ -42,6 +49,11 @@ public final class HeadroomRateLimiter extends AbstractRateLimiter<HeadroomRateL
             route = new Route(route.cost(), limits);
         }
 
+        /** By attribute. The map can be changed. */
+        public Map<String, Read> getRead() {
+            return read;
+        }
+
         public String getKeyAttribute() {
             return keyAttribute;
         }
@@ -52,30 +64,30 @@ public final class HeadroomRateLimiter extends AbstractRateLimiter<HeadroomRateL
         }
     }
 
-    /** The key of the ServerWebExchange that the RequestRateLimiter filter has got. */
-    static final String FILTERED = HeadroomRateLimiter.class.getName() + ".filtered";
-
     private static final String NAME_CURE = "let the KeyResolver return the id of the account";
     private static final Pattern UNKNOWN_ARGUMENT =
-            Pattern.compile("(?i)headroom\\.(?!(cost|key[-_]?attribute|limits(\\.\\d+|\\[\\d+])?)$).*");
+            Pattern.compile("(?i)headroom\\.(?!(cost|key[-_]?attribute|read\\..+|limits(\\.\\d+|\\[\\d+])?)$).*");
 
     private final Gate gate;
+    private final Readings readings;
     private final UserNames names = new UserNames(NAME_CURE);
     private final LayoutWarning unfiltered = new LayoutWarning("a filter of your own calls the limiter, which then "
             + "reads the caller's own headers and not those that earlier filters set; use RequestRateLimiter");
 
     HeadroomRateLimiter(HeadroomClient client, Settings settings, ConfigurationService configuration) {
-        this(new Gate(client, settings), configuration);
+        this(new Gate(client, settings), new Readings(settings), configuration);
     }
 
-    private HeadroomRateLimiter(Gate gate, ConfigurationService configuration) {
+    private HeadroomRateLimiter(Gate gate, Readings readings, ConfigurationService configuration) {
         super(Config.class, "headroom", configuration);
         this.gate = gate;
+        this.readings = readings;
     }
 
     /** Returns a limiter for one filter, which is unaffected by the route's other filters. */
     HeadroomRateLimiter forFilter(String routeId, Config config) {
-        HeadroomRateLimiter limiter = new HeadroomRateLimiter(gate, null);
+        readings.requireKnown(routeId, config.read);
+        HeadroomRateLimiter limiter = new HeadroomRateLimiter(gate, readings, null);
         limiter.getConfig().put(routeId, config);
         return limiter;
     }
@@ -86,7 +98,8 @@ public final class HeadroomRateLimiter extends AbstractRateLimiter<HeadroomRateL
         for (String name : event.getArgs().keySet()) {
             if (UNKNOWN_ARGUMENT.matcher(name).matches()) {
                 throw new IllegalArgumentException("the route " + event.getRouteId() + " has the unknown argument "
-                        + name + "; there are headroom.cost, headroom.limits and headroom.key-attribute");
+                        + name
+                        + "; there are headroom.cost, headroom.limits, headroom.read.NAME and headroom.key-attribute");
             }
         }
         super.onApplicationEvent(event);
@@ -102,12 +115,14 @@ public final class HeadroomRateLimiter extends AbstractRateLimiter<HeadroomRateL
         }
         return Mono.deferContextual(context -> {
             Exchange exchange = context.get(Exchange.class);
-            if (!context.hasKey(FILTERED)) {
+            if (!context.hasKey(Call.class)) {
                 unfiltered.log(routeId);
             }
-            ServerWebExchange web = context.getOrDefault(FILTERED, exchange.unfiltered);
-            return gateFor(web, config.keyAttribute, key)
-                    .flatMap(own -> exchange.check(own, web.getRequest(), identity, config.route));
+            Call call = context.getOrDefault(Call.class, new Call(this, exchange.unfiltered));
+            Function<String, Incoming> requestFor = readings.choose(routeId, config.read,
+                    exchange.read(exchange.unfiltered.getRequest()), exchange.read(call.web().getRequest()));
+            return gateFor(call.web(), config.keyAttribute, key)
+                    .flatMap(own -> exchange.check(call.filter(), own, requestFor, identity, config.route));
         });
     }
 

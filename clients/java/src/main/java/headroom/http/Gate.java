@@ -15,6 +15,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 
 /** Admits or refuses HTTP requests. It never blocks. */
 public final class Gate {
@@ -57,10 +58,16 @@ public final class Gate {
      */
     public CompletableFuture<Optional<Refusal>> check(Incoming incoming, Map<String, String> identity, Route declared,
             Admission admission) {
+        return check(attribute -> incoming, identity, declared, admission);
+    }
+
+    /** The same for a request that filters have changed. The function gives the version to read an attribute from. */
+    public CompletableFuture<Optional<Refusal>> check(Function<String, Incoming> requestFor,
+            Map<String, String> identity, Route declared, Admission admission) {
         Route route = settings.route.with(declared);
         Question question;
         try {
-            question = Question.of(incoming, settings, identity, lacking);
+            question = Question.of(requestFor, settings, identity, lacking);
         } catch (Refusal refusal) {
             return completedFuture(Optional.of(refusal));
         }

@@ -5,6 +5,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.function.Function;
 
 /**
  * What a gate asks the node about a request.
@@ -15,16 +16,17 @@ record Question(Request request, Request literal) {
     private static final int REASON_BYTES_MAX = 200;
 
     /** Throws a {@link Refusal} if the request cannot be checked. */
-    static Question of(Incoming incoming, Settings settings, Map<String, String> identity,
+    static Question of(Function<String, Incoming> requestFor, Settings settings, Map<String, String> identity,
             Map<String, String> lacking) {
         Map<String, String> invalid = new HashMap<>();
-        Map<String, String> found = readSources(incoming, settings, invalid);
+        Map<String, String> found = readSources(requestFor, settings, invalid);
         Map<String, String> attributes = new HashMap<>();
         found.forEach((name, bytes) -> attributes.put(name, Bytes.toValue(bytes)));
-        attributes.put("ip", address(incoming, settings));
-        attributes.put("method", attributes.getOrDefault("method", incoming.method()).toUpperCase(Locale.ROOT));
-        String authority = found.getOrDefault("host", incoming.lines("host").stream().findFirst().orElse(""));
-        attributes.put("host", host(authority));
+        attributes.put("ip", address(requestFor.apply("ip"), settings));
+        String method = requestFor.apply("method").method();
+        attributes.put("method", attributes.getOrDefault("method", method).toUpperCase(Locale.ROOT));
+        String authority = requestFor.apply("host").lines("host").stream().findFirst().orElse("");
+        attributes.put("host", host(found.getOrDefault("host", authority)));
         identity.forEach((name, text) -> {
             Route.requireName("an attribute", name);
             invalid.remove(name);
@@ -39,14 +41,17 @@ record Question(Request request, Request literal) {
             String path = found.get("path").split("[?#]", 2)[0];
             return withPaths(request, path, path, "", "");
         }
+        Incoming incoming = requestFor.apply("path");
         return withPaths(request, Bytes.ofRequest(incoming.fullPath()), Bytes.ofRequest(incoming.path()),
                 Bytes.ofRequest(incoming.contextPath()), Bytes.ofText(incoming.mount()));
     }
 
     /** The value of each attribute's first source that has one. Two values in any source make it invalid. */
-    private static Map<String, String> readSources(Incoming incoming, Settings settings, Map<String, String> invalid) {
+    private static Map<String, String> readSources(Function<String, Incoming> requestFor, Settings settings,
+            Map<String, String> invalid) {
         Map<String, String> found = new HashMap<>();
         settings.attributes.forEach((name, sources) -> {
+            Incoming incoming = requestFor.apply(name);
             for (Source source : name.equals("ip") ? List.<Source>of() : sources) {
                 List<String> values = source.values(incoming);
                 // A gateway that removes a client's X-Plan leaves its X_Plan, so only an API key may be misspelt.

@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 
 /** How requests are checked. The defaults are those of forward auth. A limiter copies its settings when it is made. */
 public final class Settings {
@@ -70,6 +71,17 @@ public final class Settings {
     public Settings report(boolean reports) {
         this.reports = reports;
         return this;
+    }
+
+    /** The attributes that have been given sources. It is public for the gateway. */
+    public Set<String> attributeNames() {
+        return Set.copyOf(attributes.keySet());
+    }
+
+    /** What a request has in an attribute's sources. It is public for the gateway. */
+    public List<String> values(String attribute, Incoming request) {
+        return attributes.getOrDefault(attribute, List.of()).stream()
+                .flatMap(source -> source.values(request).stream()).toList();
     }
 
     Settings copy() {

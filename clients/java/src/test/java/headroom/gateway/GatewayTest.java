@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
+import headroom.gateway.HeadroomRateLimiter.Read;
 import headroom.http.Caller;
 import headroom.junit.HeadroomNode;
 import headroom.spring.RateLimit;
@@ -131,10 +132,15 @@ class GatewayTest {
         }
 
         @Bean
-        RouteLocator routes(RouteLocatorBuilder builder) {
+        RouteLocator routes(RouteLocatorBuilder builder, HeadroomRateLimiter limiter) {
+            HeadroomRateLimiter.Config bothPaths = new HeadroomRateLimiter.Config();
+            bothPaths.getRead().put("path", Read.FILTERED);
+            limiter.getConfig().put("signed", bothPaths);
             String uri = "http://127.0.0.1:" + upstream.getAddress().getPort();
             return builder.routes()
-                    .route(route -> route.order(-2).path("/signed/**")
+                    .route(route -> route.order(-2).path("/twice")
+                            .filters(all -> limited(limited(all).filter(MoreRoutes::authenticate))).uri(uri))
+                    .route("signed", route -> route.order(-2).path("/signed/**")
                             .filters(all -> limited(all.filter(MoreRoutes::authenticate).stripPrefix(1))).uri(uri))
                     .route(route -> route.order(-2).path("/one/redirect")
                             .filters(all -> limited(all).redirect(302, uri)).uri(uri))
@@ -265,6 +271,11 @@ class GatewayTest {
                 caller.statuses(20, "/signed/in", "X-Token", plan, "X-Plan", claimed, "X-Org", "another"), 200));
         assertEquals(List.of(admitted, 0L, admitted, admitted), List.of(caller.used("per-org", "org", caller.key),
                 caller.used("per-org", "org", "another"), caller.used("sent-path"), caller.used("routed-path")));
+    }
+
+    @Test
+    void aSecondFilterWithEqualArgumentsChecksToo() {
+        assertEquals(List.of(200, 200, 429), caller.statuses(3, "/twice", "X-Token", "free"));
     }
 
     @Test

@@ -32,7 +32,7 @@ class InputTest {
             String path = "/app/" + text(dice);
             Incoming incoming = new Incoming("GET", path, path, "/app", "", text(dice), headers, text(dice), headers);
             try {
-                Question question = Question.of(incoming, settings, Map.of(), Map.of());
+                Question question = Question.of(attribute -> incoming, settings, Map.of(), Map.of());
                 for (String value : question.request().attributes().values()) {
                     assertTrue(value.getBytes(UTF_8).length <= 1024 && value.indexOf(0) < 0, incoming::toString);
                 }
