@@ -50,6 +50,7 @@ class Case(NodeCase):
     LIMITS = block(GUIDE, "yaml") + """\
   - {name: units, key: api_key, rate: 1/d, burst: 1000}
   - {name: users, key: user, rate: 1/d, burst: 20}
+  - {name: logins, key: login, rate: 1/d, burst: 20}
   - {name: streams, key: api_key, when: {path: /stream}, slots: 1}
   - {name: orders, key: order, rate: 1/d, burst: 1, overrides: [{when: {order: cus_AbC}, rate: 1/d, burst: 3}]}
   - {name: failures, key: api_key, when: {path: /file}, quota: 100/year, refund_on: [2xx]}
@@ -108,6 +109,27 @@ class NextFlask(flask.Flask):
 class Flask(Case):
     def get(self, app, target):
         return app.test_client().get(target, headers={"X-Api-Key": self.key})
+
+    def test_a_declaration_above_the_route_is_logged_once(self) -> None:
+        app = flask.Flask(__name__)
+        limiter = headroom.flask.Limiter(app, **self.options)
+
+        @limiter.limit(cost=10)
+        @app.get("/above")
+        def above() -> str:
+            return "ok"
+
+        @app.get("/dear", endpoint="dear")
+        @limiter.limit(cost=10)
+        @app.get("/cheap")
+        def shared() -> str:
+            return "ok"
+
+        with self.assertLogs("headroom") as logs:
+            for target in "/cheap", "/dear", "/above", "/above":
+                self.get(app, target)
+        self.assertEqual(len(logs.output), 1)
+        self.assertIn("above is ignored", logs.output[0])
 
     def test_blueprints_classes_and_async_views_in_a_factory(self):
         limiter, app = headroom.flask.Limiter(), flask.Flask(__name__)
@@ -391,7 +413,7 @@ class Examples(AsgiCase):
             client = self.example("headroom.flask")["app"].test_client()
         responses = [client.post("/login", data={"email": self.key}) for _ in range(3)]
         self.assertEqual([one.status_code for one in responses], [200, 200, 429])
-        self.assertEqual((responses[0].text, responses[2].json["decided_by"]), (f"welcome, {self.key}", "users"))
+        self.assertEqual((responses[0].text, responses[2].json["decided_by"]), (f"welcome, {self.key}", "logins"))
 
     def test_the_guide_s_limit_before_authentication(self):
         app = flask.Flask(__name__)

@@ -8,6 +8,8 @@
 """
 
 import functools
+import inspect
+import weakref
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeVar
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
@@ -18,6 +20,7 @@ from werkzeug.exceptions import HTTPException, default_exceptions
 from . import _hook
 from ._decision import Decision
 from ._gate import Refusal
+from ._layout import name_of, warn_once
 from ._route import EXEMPT, Identity, Route, declaration
 from ._views import Visit, declare, declared, handler_of
 from .wsgi import _Middleware, _request, _Response
@@ -36,6 +39,8 @@ class Limiter:
 
     def __init__(self, app: flask.Flask | None = None, **options: Any) -> None:
         self._options, self._mark = options, f"_headroom_{id(self)}"
+        self._decorated: weakref.WeakSet[Callable[..., Any]] = weakref.WeakSet()
+        """The functions inside the declarations' wrappers."""
         if app is not None:
             self.init_app(app)
 
@@ -52,6 +57,7 @@ class Limiter:
         # From version 3.2 on, Flask passes its context as the first argument of these methods.
         def dispatch_request(*args: Any, **kwargs: Any) -> Any:
             if visit := self._visit():
+                self._warn_if_declared_above_route(app)
                 visit.is_preflight = _is_automatic_options()
                 _raise(visit.dispatch(*self._declarations(app), _call))
             return dispatch(*args, **kwargs)
@@ -81,9 +87,21 @@ class Limiter:
                     _raise(visit.reach(route, view, _call))
                 return flask.current_app.ensure_sync(view)(*args, **kwargs)
 
+            if inspect.isfunction(view):
+                self._decorated.add(view)
             return checked
 
         return declare(self._mark, route, target, None if isinstance(target, flask.Blueprint | type) else wrap)
+
+    def _warn_if_declared_above_route(self, app: flask.Flask) -> None:
+        """The route then has the function without its wrapper. That is no mistake if another route has the wrapper."""
+        view = app.view_functions.get(flask.request.endpoint or "")
+        if not inspect.isfunction(view) or view not in self._decorated:
+            return
+        self._decorated.discard(view)
+        wrappers = [other for other in app.view_functions.values() if other is not view]
+        if not any(inspect.unwrap(wrapper) is inspect.unwrap(view) for wrapper in wrappers):
+            warn_once(f"the declaration on {name_of(view)} is ignored. Put it below the decorator of the route")
 
     def _finish(self, app: flask.Flask, context: list[Any], response: flask.Response) -> flask.Response:
         if not (visit := self._visit()):
