@@ -16,6 +16,7 @@ func newEcho(byAddress, byCustomer *headroomecho.Limiter, app echoApplication) *
 	e := echo.New()
 	e.GET("/health", app.health) // Free.
 	api := e.Group("", byAddress.Limit(headroomecho.Route{}), app.authenticate)
+	api.GET("/api/billing", app.billing) // Limited only by address.
 	api.POST("/api/export", app.export, byCustomer.Limit(headroomecho.Route{Cost: 10}))
 	api.Use(byCustomer.Limit(headroomecho.Route{})) // For the routes below, and for 404.
 	api.GET("/api/items", app.items)
@@ -23,8 +24,8 @@ func newEcho(byAddress, byCustomer *headroomecho.Limiter, app echoApplication) *
 }
 
 type echoApplication struct {
-	health, export, items echo.HandlerFunc
-	authenticate          echo.MiddlewareFunc
+	health, billing, export, items echo.HandlerFunc
+	authenticate                   echo.MiddlewareFunc
 }
 
 func identify(c echo.Context) (headroom.Attributes, bool) {
@@ -43,7 +44,7 @@ func TestEchoLayout(t *testing.T) {
 		byAddress := newEchoLimiter(t, client, headroomecho.Config{Limits: []string{"per-address"}})
 		byCustomer := newEchoLimiter(t, client, headroomecho.Config{Limits: []string{"per-customer"}, Identify: identify})
 		handler := echo.WrapHandler(ok)
-		e := newEcho(byAddress, byCustomer, echoApplication{handler, handler, handler, echo.WrapMiddleware(authenticate)})
+		e := newEcho(byAddress, byCustomer, echoApplication{handler, handler, handler, handler, echo.WrapMiddleware(authenticate)})
 		e.Use(otelecho.Middleware("test"))
 		return e
 	})

@@ -37,6 +37,7 @@ func newLimiters(client *headroom.Client) (byAddress, byCustomer *headroomhttp.L
 func newHandler(byAddress, byCustomer *headroomhttp.Limiter, app application) http.Handler {
 	api := chi.NewRouter() // Or any other router.
 	api.Handle("POST /export", byCustomer.Limit(headroomhttp.Route{Cost: 10}, app.export))
+	api.Handle("GET /billing", app.billing) // Limited only by address.
 	api.Mount("/", byCustomer.Handler(app.otherRoutes))
 
 	mux := http.NewServeMux()
@@ -52,8 +53,8 @@ limits:
 `
 
 type application struct {
-	health, export, otherRoutes http.Handler
-	authenticate                func(http.Handler) http.Handler
+	health, billing, export, otherRoutes http.Handler
+	authenticate                         func(http.Handler) http.Handler
 }
 
 type (
@@ -113,6 +114,7 @@ func testLayout(t *testing.T, wrongMethod int, newServer func(*testing.T, *headr
 		{"wrong tokens count on a declared route", "POST /api/export", "wrong", statuses{401: 30, 429: 5}},
 		{"wrong tokens count on other routes", "GET /api/items", "wrong", statuses{401: 30, 429: 5}},
 		{"preflights count by address", "OPTIONS /api/export", "", statuses{204: 30, 429: 5}},
+		{"paying counts only by address", "GET /api/billing", "free", statuses{200: 30, 429: 5}},
 		{"a free route is free", "GET /health", "", statuses{200: 35}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -131,7 +133,7 @@ func TestLayout(t *testing.T) {
 		nodetest.Check(t, err)
 		others := chi.NewRouter()
 		others.Get("/items", ok)
-		return traced(newHandler(byAddress, byCustomer, application{ok, traced(ok), traced(others), authenticate}))
+		return traced(newHandler(byAddress, byCustomer, application{ok, ok, traced(ok), traced(others), authenticate}))
 	})
 }
 
