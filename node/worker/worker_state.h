@@ -72,7 +72,10 @@ struct hr_worker {
     hr_ns retry_at;     /* SAVING: earliest retry after a store failure */
     hr_ns phase_ends_at;
     hr_ns timer_is_for;
-    hr_ns ticked_at; /* in the last turn; the loop has polled its sockets since */
+    struct {
+        hr_ns until;               /* the packets that arrived before this have reached the core */
+        hr_ns next_until, next_at; /* a turn at next_at or later advances it to next_until */
+    } read;
     struct hr_mailbox mailbox;
     uint32_t handles; /* number of the handles below that are still open */
     struct hr_worker_listener listeners[HR_DOOR_COUNT];

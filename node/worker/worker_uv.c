@@ -8,6 +8,9 @@
 /* Longest sleep, however distant the core's next deadline, so that a clock step cannot stall the worker. */
 #define SLEEP_MS_MAX 1000
 
+/* The longest wait after a stall for the packets that other workers read for this one. */
+#define PASS_ON_NS_MAX (50 * HR_NS_PER_MS)
+
 /* --- turns --- */
 
 /* True if there is node-wide work. Most turns have none, and skip both the region's protocols and the inbox's lock. */
@@ -17,6 +20,19 @@ static bool has_node_wide_work(struct hr_worker *worker, struct hr_now now)
     worker->is_woken = false;
     return (is_woken && worker->inbox != NULL && hr_inbox_has_any(worker->inbox)) ||
            hr_core_is_region_due(worker->config.core, now);
+}
+
+/* The loop polls its sockets between two turns. But a packet may arrive at another worker, which has stalled with this
+ * one. So the others get as long as this turn is late. */
+static void advance_read_time(struct hr_worker *worker, hr_ns now)
+{
+    if (now < worker->read.next_at) {
+        return;
+    }
+    const hr_ns late_ns = hr_max(0, now - hr_max(worker->timer_is_for, worker->read.next_at));
+    worker->read.until = worker->read.next_until;
+    worker->read.next_until = now;
+    worker->read.next_at = worker->config.pool == NULL ? now : now + hr_min(late_ns, PASS_ON_NS_MAX);
 }
 
 /* Handles the store's result, the inbox and the core's timers. Returns the latest clock reading. */
@@ -33,8 +49,8 @@ static struct hr_now take_events(struct hr_worker *worker, struct hr_now now)
         hr_core_tick_region(worker->config.core, now);
         hr_worker_resume_others(worker);
     }
-    hr_core_set_unread_time(worker->config.core, now.steady - worker->ticked_at);
-    worker->ticked_at = now.steady;
+    advance_read_time(worker, now.steady);
+    hr_core_set_unread_time(worker->config.core, now.steady - worker->read.until);
     hr_core_tick(worker->config.core, now);
     return now;
 }

@@ -24,11 +24,14 @@ OWNER_STALL_S, OWN_STALL_S = 0.01, 0.2  # the deadline is 0.1 s
 
 
 class Stalls(made_cluster.Case):
+    WORKERS = 1
+
     def setUp(self):
         super().setUp()
         self.prints("init", "prod", f"eu={self.hosts(1, 2, 3)}", "--data", "data")
         for name in NODES:
             self.write(f"prod/nodes/{name}/limits.yaml", LIMITS)
+            self.replace(f"prod/nodes/{name}/node.yaml", "node:\n", f"node:\n  workers: {self.WORKERS}\n")
         self.start(*NODES)
         self.until_ready(*NODES)
         self.client = self.enterContext(contextlib.closing(rpc.Client(
@@ -68,6 +71,10 @@ class Stalls(made_cluster.Case):
                 self.assertEqual(sum(error is None and result["allowed"] for _, error, result in early + late), KEYS)
                 self.until(lambda checks=checks: {row["used"] for check in checks for row in self.client.ask(
                     "usage", attributes=check["attributes"])["limits"]}, lambda used: used == {COST})
+
+
+class SeveralWorkers(Stalls):
+    WORKERS = 3
 
 
 if __name__ == "__main__":
