@@ -48,7 +48,8 @@ final class Readings {
                     && warned.add(List.of(routeId, name))) {
                 new Warnings().warn("a filter of the route " + routeId + " changes " + name
                         + ", and the limiter ignores the " + (isOriginal ? "filter's" : "caller's") + " value",
-                        "set the argument headroom.read." + name + " to original or filtered");
+                        "set the argument headroom.read." + name + " to filtered if the filter authenticates, "
+                        + "or to original to use the caller's value");
             }
         }
         return name -> choices.getOrDefault(name, byDefault(name)) == Read.ORIGINAL ? original : filtered;

@@ -21,8 +21,8 @@ public final class UserNames {
 
     /** The cure is what the log advises. */
     public UserNames(String cure) {
-        namedByText = new LayoutWarning(
-                "a user is named by the toString() of the account, so its limits restart when that changes; " + cure);
+        namedByText = new LayoutWarning("a user is named by the toString() of the account, so its limits restart when "
+                + "that changes, and accounts with the same text share them; " + cure);
     }
 
     public boolean hasName(Principal user) {
