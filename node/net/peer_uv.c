@@ -14,6 +14,7 @@
 #define QUEUE_BYTES_KEPT (256U << 10) /* a larger queue is freed when it is empty */
 #define READ_BYTES (16U << 10)
 #define HANDSHAKE_DOUBLINGS_MAX 3U
+#define NAME_CHECK_NS (100 * HR_NS_PER_MS) /* the resolver's cache has a lock, so not for each packet */
 
 enum state { IDLE, CONNECTING, OPEN, CLOSING };
 
@@ -38,6 +39,8 @@ struct peer {
     uint32_t slow_handshakes; /* that have timed out since a connection last opened */
     char address[HR_ADDRESS_TEXT_BYTES];
     struct hr_address parsed;
+    char dialled[HR_RESOLVER_ADDRESS_BYTES]; /* the numeric host of its own connection */
+    hr_ns name_check_at;
     struct queue waiting, writing, arrived;
     struct hr_session session; /* decodes `arrived` */
     uint64_t inbound;          /* a connection that the member has opened, and listens to; 0: there is none */
@@ -331,11 +334,10 @@ static void start(struct peer *peer, hr_ns now)
         struct sockaddr_in v4;
         struct sockaddr_in6 v6;
     } address;
-    char host[HR_RESOLVER_ADDRESS_BYTES];
     peer->since = now;
-    if (hr_resolver_pick(peer->parsed.host, peer->tries++, host) &&
-        (uv_ip4_addr(host, peer->parsed.port, &address.v4) == 0 ||
-         uv_ip6_addr(host, peer->parsed.port, &address.v6) == 0)) {
+    if (hr_resolver_pick(peer->parsed.host, peer->tries++, peer->dialled) &&
+        (uv_ip4_addr(peer->dialled, peer->parsed.port, &address.v4) == 0 ||
+         uv_ip6_addr(peer->dialled, peer->parsed.port, &address.v6) == 0)) {
         connect_to(peer, &address.any);
     } else {
         fail_early(peer);
@@ -477,7 +479,18 @@ static void tend_connecting(struct peer *peer, hr_ns now)
     }
 }
 
-/* Fails a connect or a write that has timed out, and reconnects once the pause is over. */
+/* True if the member's name has lost the address that was dialled. The connection may then lead to another node, or to
+ * this one, which drops the packets but keeps it open. */
+static bool has_moved(struct peer *peer, hr_ns now)
+{
+    if (now < peer->name_check_at) {
+        return false;
+    }
+    peer->name_check_at = now + NAME_CHECK_NS;
+    return hr_resolver_has_moved(peer->parsed.host, peer->dialled);
+}
+
+/* Fails a connection that has timed out or leads to an old address, and reconnects once the pause is over. */
 static void tend(struct peer *peer, hr_ns now)
 {
     switch (peer->state) {
@@ -490,7 +503,7 @@ static void tend(struct peer *peer, hr_ns now)
         tend_connecting(peer, now);
         return;
     case OPEN:
-        if (peer->is_writing && now - peer->since > HR_PEER_STALL_NS_MAX) {
+        if ((peer->is_writing && now - peer->since > HR_PEER_STALL_NS_MAX) || has_moved(peer, now)) {
             fail(peer);
         }
         return;

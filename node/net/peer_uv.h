@@ -8,7 +8,7 @@
  * the loop leave in one write. A packet that finds the queue full, or cannot be sent within HR_PEER_WAIT_NS_MAX, is
  * dropped and counted, since the protocols between nodes tolerate loss. Reconnecting backs off exponentially up to
  * HR_PEER_PAUSE_NS_MAX. A packet from the peer resets the back-off, so that a node that comes back is reached before
- * its callers' deadlines.
+ * its callers' deadlines. A connection is replaced when the member's name has lost the address that it leads to.
  *
  *   IDLE -> CONNECTING -> OPEN -> CLOSING -> IDLE
  *

@@ -4,7 +4,8 @@ function(add_handshakes_test name case labels)
                 LABELS ${labels})
   set_tests_properties(handshakes/${name} PROPERTIES ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/../cli")
 endfunction()
-add_handshakes_test(swapped_addresses SwappedAddresses "region;slow")
+add_handshakes_test(swapped_addresses "-k;two_regions" "region;slow")
+add_handshakes_test(swapped_in_region "-k;two_nodes_of_a_region" "region;quiet")
 
 # These bound processor time, of which a sanitizer takes a multiple.
 if(NOT HEADROOM_SANITIZE)

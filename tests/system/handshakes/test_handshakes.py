@@ -2,24 +2,22 @@
 
 Each new connection costs a TLS handshake, which delays answers, so a late answer must not cause one."""
 import concurrent.futures
-import ctypes
 import json
 import os
 import shutil
 import signal
 import socket
 import struct
-import subprocess
 import time
 from pathlib import Path
 
 import cli
 import cpu_limit
+import host_names
 import made_cluster
 
 HEALTHY_WITHIN_S = 20
 STAYS_S = 10
-CLONE_NEWNS = 0x20000
 
 
 class Case(made_cluster.Case):
@@ -60,8 +58,8 @@ class Case(made_cluster.Case):
         self.assertGreaterEqual(len(connections), len(self.processes))
         self.assertEqual(len(connections - self.connections()), 0, f"of {len(connections)} connections were replaced")
 
-    def assert_settles(self, since):
-        """From some time within HEALTHY_WITHIN_S on, all nodes are healthy for STAYS_S."""
+    def assert_settles(self, since, within_s=HEALTHY_WITHIN_S):
+        """From some time within that bound on, all nodes are healthy for STAYS_S."""
         healthy_at, last = None, []
         while healthy_at is None or time.monotonic() < healthy_at + STAYS_S:
             time.sleep(1)
@@ -69,7 +67,7 @@ class Case(made_cluster.Case):
                 healthy_at, last = None, complaints
             elif healthy_at is None:
                 healthy_at = time.monotonic()
-            self.assertLess((healthy_at or time.monotonic()) - since, HEALTHY_WITHIN_S, last)
+            self.assertLess((healthy_at or time.monotonic()) - since, within_s, last)
         print(f"healthy after {healthy_at - since:.1f} s", flush=True)
 
     def assert_exact(self):
@@ -132,22 +130,37 @@ class SwappedAddresses(Case):
     """A connection to the wrong node is acknowledged like any other."""
 
     def publish(self, **numbers):
-        with open(self.path("hosts"), "r+") as hosts:  # in place: no reader may find it empty
-            hosts.write("".join(f"{self.network}.{number} {name}.test\n" for name, number in numbers.items()))
+        host_names.publish(self, {f"{name}.test": f"{self.network}.{number}" for name, number in numbers.items()})
+
+    def start_at(self, name, number):
+        text = self.read(f"prod/nodes/{name}/node.yaml")
+        self.write(f"{name}/node.yaml", text.replace("0.0.0.0", f"{self.network}.{number}"))
+        self.start(name)
 
     def listen_at(self, **numbers):
         for region, number in numbers.items():
-            text = self.read(f"prod/nodes/{region}-1/node.yaml")
-            self.write(f"{region}-1/node.yaml", text.replace("0.0.0.0", f"{self.network}.{number}"))
-            self.start(f"{region}-1")
+            self.start_at(f"{region}-1", number)
+
+    def test_two_nodes_of_a_region_get_each_others_address_before_their_names_do(self):
+        host_names.isolate(self)
+        self.prints("init", "prod", "eu=" + ",".join(f"{name}.test:{made_cluster.PORT}" for name in "abc"),
+                    "--data", "data")
+        shutil.copytree(self.path("prod/nodes"), self.folder, dirs_exist_ok=True)
+        self.publish(a=1, b=2, c=3)
+        for number in (1, 2, 3):
+            self.start_at(f"eu-{number}", number)
+        self.until(self.complaints, lambda complaints: not complaints)
+        self.kill("eu-2", "eu-3")
+        self.start_at("eu-2", 3)
+        self.start_at("eu-3", 2)
+        time.sleep(3)
+        self.assertTrue(self.complaints())
+        self.publish(a=1, b=3, c=2)
+        self.assert_settles(time.monotonic(), within_s=10)
+        self.assert_exact()
 
     def test_two_regions_get_each_others_address_before_their_names_do(self):
-        if ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
-            self.skipTest("creating namespaces needs root")
-        subprocess.run(["mount", "--make-rprivate", "/"], check=True)
-        for name, text in {"hosts": "", "nsswitch.conf": "hosts: files\n"}.items():
-            subprocess.run(["mount", "-n", "--bind", self.path(self.write(name, text)), f"/etc/{name}"], check=True)
-            self.addCleanup(subprocess.run, ["umount", "-n", "-l", f"/etc/{name}"], check=True)
+        host_names.isolate(self)
         hosts = [f"{region}={region}.test:{made_cluster.PORT}" for region in ("ap", "eu", "us")]
         self.prints("init", "prod", *hosts, "--data", "data")
         shutil.copytree(self.path("prod/nodes"), self.folder, dirs_exist_ok=True)
@@ -159,7 +172,7 @@ class SwappedAddresses(Case):
         self.until(lambda: self.members("ap-1"), lambda members: set(members.values()) & {"suspect", "dead"})
         time.sleep(3)
         self.publish(ap=1, eu=3, us=2)
-        self.assert_settles(time.monotonic())
+        self.assert_settles(time.monotonic(), within_s=10)
         self.assert_exact()
 
 
