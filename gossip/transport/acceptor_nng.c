@@ -144,7 +144,7 @@ static bool run_session(struct connection *connection)
     do {
         bytes = transfer_plaintext(connection);
     } while (bytes > 0 && advance_plaintext(connection, (size_t)bytes));
-    if (bytes < 0 && !connection->reader.is_greeted) {
+    if (bytes == HR_TLS_SESSION_FAILED && !connection->reader.is_greeted) {
         return refuse(connection, hr_tls_session_fault(connection->session));
     }
     return bytes == 0;

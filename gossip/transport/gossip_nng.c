@@ -27,8 +27,8 @@ struct hr_gossip {
     bool is_secure, accepts_both;
     char own_host[HR_MEMBER_ADDRESS_BYTES_MAX + 1];
     struct hr_acceptor *acceptor;
-    struct hr_gossip_tls tls;           /* all zero: it has none */
-    _Atomic uint64_t failed_handshakes; /* of outbound connections */
+    struct hr_gossip_tls tls;                           /* all zero: it has none */
+    _Atomic uint64_t failed_handshakes, cut_handshakes; /* of outbound connections */
     uint64_t sends;
     struct hr_gossip_counts counts; /* of sending */
     struct hr_gossip *next_abandoned;
@@ -142,8 +142,10 @@ static struct peer *peer_of(struct hr_gossip *gossip, struct hr_span address)
         return peer;
     }
     bool is_secure = scheme_of(address).bytes == sizeof(SECURE) - 1;
-    struct hr_outbound_config config = {
-        .own_host = gossip->own_host, .tls = client_of(gossip), .failed_handshakes = &gossip->failed_handshakes};
+    struct hr_outbound_config config = {.own_host = gossip->own_host,
+                                        .tls = client_of(gossip),
+                                        .failed_handshakes = &gossip->failed_handshakes,
+                                        .cut_handshakes = &gossip->cut_handshakes};
     if (!split(address, config.host, config.port) || (is_secure != gossip->is_secure && !gossip->accepts_both)) {
         return NULL; /* a member may advertise any address; only this node's scheme is dialled */
     }
@@ -243,6 +245,7 @@ struct hr_gossip_counts hr_gossip_counts(struct hr_gossip *gossip)
     struct hr_gossip_counts counts = gossip->counts;
     hr_acceptor_count(gossip->acceptor, &counts);
     counts.tls_faults[HR_TLS_FAULT_OUTBOUND] = gossip->failed_handshakes;
+    counts.tls_faults[HR_TLS_FAULT_CUT] = gossip->cut_handshakes;
     return counts;
 }
 

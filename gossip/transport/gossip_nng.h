@@ -45,7 +45,8 @@ enum hr_tls_fault {
     HR_TLS_FAULT_CLEARTEXT,  /* the peer sends cleartext, and this node requires TLS */
     HR_TLS_FAULT_UNEXPECTED, /* the peer begins a handshake, and this node has no TLS */
     HR_TLS_FAULT_INBOUND,    /* any other cause */
-    HR_TLS_FAULT_OUTBOUND,   /* any cause: nng does not tell it */
+    HR_TLS_FAULT_OUTBOUND,   /* this node does not trust the server, or TLS reports an error */
+    HR_TLS_FAULT_CUT,        /* an outbound connection ended during the handshake */
     HR_TLS_FAULTS
 };
 

@@ -198,11 +198,22 @@ static void break_off(struct hr_outbound *outbound)
     }
 }
 
+static void count_handshake(const struct hr_outbound *outbound, int error)
+{
+    if (error == NNG_EPEERAUTH || error == NNG_ECRYPTO || error == NNG_EPROTO) {
+        ++*outbound->config.failed_handshakes;
+    } else {
+        ++*outbound->config.cut_handshakes;
+    }
+}
+
 /* As break_off, for an error of the connection itself. TLS 1.3 refuses a client only after its greeting. */
-static void fail(struct hr_outbound *outbound)
+static void fail(struct hr_outbound *outbound, int error)
 {
     if (outbound->state == OPEN && outbound->config.tls != NULL && outbound->watchdog.received_bytes == 0) {
-        *outbound->config.failed_handshakes += !outbound->has_greeted;
+        if (!outbound->has_greeted) {
+            count_handshake(outbound, error);
+        }
         outbound->redial_at = hr_steady_ms() + HR_OUTBOUND_HANDSHAKE_PAUSES * (uint64_t)outbound->pause_ms;
     }
     break_off(outbound);
@@ -287,7 +298,7 @@ static void note_sent(struct hr_outbound *outbound, size_t bytes)
     if (outbound->has_greeted) {
         drop_first(outbound);
     } else if (!is_trusted(outbound)) {
-        fail(outbound);
+        fail(outbound, NNG_EPEERAUTH);
     }
     outbound->has_greeted = true;
     outbound->done = 0;
@@ -299,7 +310,7 @@ static void on_sent(void *user)
     (void)pthread_mutex_lock(&outbound->lock);
     outbound->is_sending = false;
     if (nng_aio_result(outbound->sent) != 0) {
-        fail(outbound);
+        fail(outbound, nng_aio_result(outbound->sent));
     } else if (outbound->state == OPEN) {
         note_sent(outbound, nng_aio_count(outbound->sent));
     }
@@ -313,7 +324,7 @@ static void on_received(void *user)
     (void)pthread_mutex_lock(&outbound->lock);
     outbound->is_receiving = false;
     if (nng_aio_result(outbound->receive) != 0) {
-        fail(outbound);
+        fail(outbound, nng_aio_result(outbound->receive));
     } else if (hr_resolver_has_moved(outbound->config.host, outbound->dialled)) {
         break_off(outbound); /* the acknowledgement may be another node's */
     } else if (outbound->state == OPEN) {

@@ -32,9 +32,9 @@ struct hr_outbound;
 
 struct hr_outbound_config {
     char host[HR_MEMBER_ADDRESS_BYTES_MAX + 1], port[6];
-    const char *own_host;                /* where this node listens; borrowed */
-    nng_tls_config *tls;                 /* NULL: plain TCP; borrowed */
-    _Atomic uint64_t *failed_handshakes; /* where it counts them; borrowed */
+    const char *own_host;                                 /* where this node listens; borrowed */
+    nng_tls_config *tls;                                  /* NULL: plain TCP; borrowed */
+    _Atomic uint64_t *failed_handshakes, *cut_handshakes; /* where it counts them; borrowed */
 };
 
 /* NULL: no memory. Nothing is dialled yet. */

@@ -169,7 +169,10 @@ int hr_tls_session_transfer(struct hr_tls_session *session, void *plaintext, siz
     if (rc == MBEDTLS_ERR_SSL_WANT_READ || rc == MBEDTLS_ERR_SSL_WANT_WRITE) {
         return 0;
     }
-    return rc > 0 ? rc : -1;
+    if (rc == 0 || rc == MBEDTLS_ERR_SSL_PEER_CLOSE_NOTIFY) {
+        return HR_TLS_SESSION_ENDED;
+    }
+    return rc > 0 ? rc : HR_TLS_SESSION_FAILED;
 }
 
 enum hr_tls_fault hr_tls_session_fault(const struct hr_tls_session *session)

@@ -19,8 +19,10 @@ void hr_tls_server_free(struct hr_tls_server *server); /* its sessions keep it u
 struct hr_tls_session *hr_tls_session_new(struct hr_tls_server *server, struct hr_span first);
 void hr_tls_session_free(struct hr_tls_session *session); /* accepts NULL */
 
+enum { HR_TLS_SESSION_FAILED = -1, HR_TLS_SESSION_ENDED = -2 };
+
 /* Writes or reads plaintext, and runs the handshake first. Returns how many bytes. 0: the network is needed; then
- * repeat the call. Negative: the session has failed or ended. */
+ * repeat the call. Negative: one of the two values above. */
 int hr_tls_session_transfer(struct hr_tls_session *session, void *plaintext, size_t bytes, bool writes);
 
 /* Why the handshake has failed. */

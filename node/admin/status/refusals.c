@@ -30,6 +30,9 @@ static const struct {
      "a handshake that this node began has failed: one side may have another CA, an expired certificate or no TLS",
      "TLS handshakes with another node fail. If it runs, look for tls_refused in its log: one side has another CA, an "
      "expired certificate or no cluster.tls."},
+    {HR_TLS_FAULT_CUT, "a handshake that this node began has failed: the connection was closed or timed out",
+     "TLS handshakes with another node fail, because the connection is closed or times out. Start that node. If it "
+     "runs, read its log, and check its load and any proxy in between."},
     {HR_TLS_FAULT_INBOUND, "a handshake has failed, or its client has no usable certificate", NULL},
 };
 
