@@ -53,6 +53,8 @@ struct hr_control {
     struct hr_store_watch *watch;
     uint64_t damaged_records, damaged_bytes; /* of the store: found at start, and not believed */
     const struct hr_cluster_view *cluster;   /* NULL: the node is alone */
+    uint32_t clients_max;                    /* of each worker */
+    uint64_t descriptors_max;                /* the open file limit, if it has lowered clients_max; else 0 */
     struct hr_now started;
     _Atomic bool has_taken_part; /* since it started, or waited for that long enough: see /readyz */
     _Atomic bool is_owner;       /* it answers for some partition: see /ownerz */

@@ -55,7 +55,6 @@ struct hr_daemon {
     struct hr_core_draft draft;
     uint64_t boot;
     uint32_t thread_count;
-    uint32_t clients_max; /* per worker */
     struct hr_worker_thread threads[HR_WORKERS_MAX];
     struct hr_cluster_view view;
     struct hr_cluster_log cluster_log;

@@ -14,7 +14,7 @@
 /* Descriptors that clients cannot use. ALONE: the store and the threads. WORKER: each worker's listeners and operator
  * connections. CLUSTER: connections to and from each member. REGION: each further worker's, within the region. */
 #define DESCRIPTORS_ALONE 60U
-#define DESCRIPTORS_WORKER (12U + HR_OPERATOR_CONNECTIONS_MAX)
+#define DESCRIPTORS_WORKER (12U + HR_OPERATOR_CONNECTIONS_MAX + HR_RESERVED_GUESTS_MAX)
 #define DESCRIPTORS_CLUSTER (2U * HR_MEMBERS_MAX)
 #define DESCRIPTORS_REGION (2U * HR_REGION_NODES_MAX)
 
@@ -22,7 +22,7 @@
 
 /* The most clients at a time. Raises the descriptor limit, which is usually 1,024. If it stays too low, the node
  * accepts fewer clients, so that they leave descriptors for the store and the other nodes. */
-static uint32_t clients_max(const struct hr_control *control)
+static uint32_t clients_max(struct hr_control *control)
 {
     uint32_t clients = control->config->connections_max, workers = control->worker_count;
     rlim_t peers = control->cluster == NULL ? 0 : DESCRIPTORS_CLUSTER + DESCRIPTORS_REGION * (workers - 1);
@@ -38,6 +38,7 @@ static uint32_t clients_max(const struct hr_control *control)
     rlim_t half = limit.rlim_cur / 2 + 1, fewer = limit.rlim_cur > half + own ? limit.rlim_cur - own : half;
     if (fewer < clients) {
         clients = (uint32_t)fewer;
+        control->descriptors_max = limit.rlim_cur;
     }
     hr_control_log(control, HR_LOG_WARN, "few_descriptors",
                    HR_LOG_FIELDS(hr_log_uint("descriptors", limit.rlim_cur), hr_log_uint("wanted", wanted),
@@ -75,7 +76,7 @@ static bool open_worker(struct hr_daemon *daemon, struct hr_worker_thread *threa
         .first = daemon->control.workers[0],
         .has_peers = !daemon->draft.core.is_alone,
         .gossip = gossip_config(daemon),
-        .connections_max = daemon->clients_max,
+        .connections_max = daemon->control.clients_max,
         .session = {.frame_bytes_max = HR_FRAME_BYTES_MAX, .in_flight_max = daemon->config->in_flight_max},
         .partial_bytes_max = daemon->config->partial_bytes_max / daemon->thread_count,
     };
@@ -95,7 +96,7 @@ static bool open_worker(struct hr_daemon *daemon, struct hr_worker_thread *threa
 static bool open_workers(struct hr_daemon *daemon, struct hr_problem *problem)
 {
     bool is_open = true;
-    daemon->clients_max = (clients_max(&daemon->control) - 1) / daemon->thread_count + 1;
+    daemon->control.clients_max = (clients_max(&daemon->control) - 1) / daemon->thread_count + 1;
     for (uint32_t i = 0; i < daemon->thread_count; i++) {
         is_open = is_open && open_worker(daemon, &daemon->threads[i], problem);
         if (!is_open && daemon->control.pool != NULL) {

@@ -21,14 +21,25 @@ static inline void begin_call(const struct hr_connection *connection, const stru
                              .fit = event->fit};
 }
 
+static bool keeps_place(struct hr_connection *connection, enum hr_method method, hr_ns now)
+{
+    return !connection->is_reserved || hr_reserve_admits(connection, method, now);
+}
+
 static void serve_request(struct hr_connection *connection, const struct hr_call *call, struct hr_now now,
                           uint32_t *answered)
 {
     struct hr_connections *all = connection->all;
+    if (!keeps_place(connection, call->method, now.steady)) {
+        return;
+    }
     struct hr_packer answer = hr_connections_begin_answer(all);
     if (hr_connection_serve(connection, connection->roles, &connection->digest, call, now, &answer) ==
         HR_SERVED_WAITING) {
         return;
+    }
+    if (call->method == HR_METHOD_AUTH && !keeps_place(connection, call->method, now.steady)) {
+        return; /* the token is a client's */
     }
     hr_session_answered(&connection->session, 1);
     hr_connection_put_answer(connection, call->msgid, &answer);
@@ -41,7 +52,8 @@ static uint32_t admit_some(struct hr_connection *connection, const struct hr_cal
 {
     struct hr_connections *all = connection->all;
     struct hr_packer answers = hr_connections_begin_answer(all);
-    bool may_admit = (connection->roles & HR_ROLE_BIT(HR_ROLE_CHECK)) != 0 && all->config.admit != NULL;
+    bool may_admit =
+        (connection->roles & HR_ROLE_BIT(HR_ROLE_CHECK)) != 0 && all->config.admit != NULL && !connection->is_reserved;
     uint32_t done = !may_admit ? 0 : all->config.admit(all->config.user, calls, count, now, &answers);
     if (done > 0) {
         all->stats.requests[HR_METHOD_CHECK] += done;
@@ -92,6 +104,7 @@ static void take_peer(struct hr_connection *connection, struct hr_span params, s
     connection->is_node = true;
     if (!connection->is_member && all->config.is_sealed != NULL && all->config.is_sealed(all->config.user, params)) {
         connection->is_member = true;
+        hr_reserve_end_visit(connection);
         hr_link_remove(&connection->evictable);
     }
     if (all->config.peer(all->config.user, connection->listens ? connection->id : 0, params, now)) {
@@ -111,7 +124,9 @@ static void serve_notification(struct hr_connection *connection, const struct hr
         return;
     }
     if (event->method != HR_METHOD_PEER) {
-        (void)hr_connection_serve(connection, connection->roles, &connection->digest, &call, now, &dropped);
+        if (keeps_place(connection, call.method, now.steady)) {
+            (void)hr_connection_serve(connection, connection->roles, &connection->digest, &call, now, &dropped);
+        }
         return;
     }
     all->stats.requests[HR_METHOD_PEER]++;

@@ -69,6 +69,7 @@ void hr_connection_close(struct hr_connection *connection)
     hr_link_remove(&connection->partial);
     hr_link_remove(&connection->evictable);
     hr_link_remove(&connection->unread);
+    hr_reserve_leave(connection);
     hr_answer_box_drop(&all->outbox, &connection->owed);
     uint32_t slot = (uint32_t)(connection->id & ((1U << HR_CONNECTIONS_BITS) - 1));
     all->slots[slot] = NULL;

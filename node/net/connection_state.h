@@ -92,6 +92,7 @@ struct hr_connection {
     struct hr_link link;      /* in `due`, `later`, `handshakes`, `ending` or no list. First: see of_link */
     struct hr_link partial;   /* in `partial` while a message is incomplete or the peer does not read */
     struct hr_link evictable; /* in `unproven` or `operators` while it may be closed to make room */
+    struct hr_link guest;     /* in `guests` */
     struct hr_link unread;    /* in `read_queue` */
     hr_ns partial_ends_at, evictable_at;
     struct hr_connections *all;
@@ -104,6 +105,7 @@ struct hr_connection {
     bool lacks_tls;           /* cleartext on an RPC port with TLS: good for other nodes' packets only */
     bool is_node;             /* it has sent a `peer` notification, and so claims to be another node */
     bool is_member;           /* one of its packets was sealed with the cluster's key */
+    bool is_reserved;         /* it has a place in the reserve */
     bool listens;             /* that node also reads packets from this connection */
     bool carries_peer_output; /* packets have been sent to that node on this connection */
     bool has_small;           /* it has a check in the batch `small` */
@@ -166,6 +168,8 @@ struct hr_connections {
     bool is_stopped;  /* nothing is read any more */
     struct hr_link due, later, ending, partial; /* later: due in the next turn */
     struct hr_link unproven, operators;         /* evictable, oldest first */
+    struct hr_link guests;                      /* in the reserve, and no members; least recently used first */
+    uint32_t guest_count;
     struct hr_read_pacing pacing;
     struct hr_read_lateness lateness;
     struct hr_link read_queue;        /* not polled until a round has room for them, oldest first */
@@ -307,6 +311,19 @@ void hr_connection_explain_refusal(const struct hr_connection *connection, unsig
 enum hr_served hr_connection_serve(struct hr_connection *connection, unsigned roles,
                                    const struct hr_token_digest *digest, const struct hr_call *call, struct hr_now now,
                                    struct hr_packer *out);
+
+/* --- connection_reserve_uv.c --- */
+
+/* May evict a guest. False: the reserve is full. */
+bool hr_reserve_make_place(struct hr_connections *all, hr_ns now);
+void hr_reserve_enter(struct hr_connection *connection, hr_ns now);
+
+/* These two accept any connection. After end_visit it keeps its place, and is not evicted. */
+void hr_reserve_end_visit(struct hr_connection *connection);
+void hr_reserve_leave(struct hr_connection *connection);
+
+/* For a call on a connection in the reserve. False: it is a client's, for which there is no room, and is now closed. */
+bool hr_reserve_admits(struct hr_connection *connection, enum hr_method method, hr_ns now);
 
 /* --- connection_in_uv.c --- */
 

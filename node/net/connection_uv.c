@@ -36,14 +36,19 @@ static bool has_place(const struct hr_connections *all, enum hr_door door)
     if (door == HR_DOOR_OPERATOR) {
         return all->stats.doors[door].open < HR_OPERATOR_CONNECTIONS_MAX;
     }
-    return all->stats.open < (door == HR_DOOR_RPC ? most : most - most / 8);
+    return hr_connections_clients(&all->stats) < (door == HR_DOOR_RPC ? most : hr_connections_doors_max(most));
 }
 
 static bool make_place(struct hr_connections *all, enum hr_door door, hr_ns now)
 {
     struct hr_link *list = door == HR_DOOR_OPERATOR ? &all->operators : &all->unproven;
-    while (!has_place(all, door) && !hr_link_is_alone(list)) {
-        struct hr_connection *oldest = hr_connection_of_evictable(list->next);
+    struct hr_link *link = list->next;
+    while (!has_place(all, door) && link != list) {
+        struct hr_connection *oldest = hr_connection_of_evictable(link);
+        link = link->next;
+        if (oldest->is_reserved) {
+            continue; /* closing it would free no client's place */
+        }
         if (oldest->evictable_at > now && !hr_connection_is_stranger(oldest)) {
             break;
         }
@@ -137,6 +142,10 @@ static void enter_or_refuse(struct hr_connection *connection)
     bool is_open = !all->is_stopped || connection->door == HR_DOOR_OPERATOR;
     if (is_open && make_place(all, connection->door, now.steady) && all->free_count > 0) {
         enter(connection, now);
+    } else if (is_open && connection->door == HR_DOOR_RPC && hr_reserve_make_place(all, now.steady) &&
+               all->free_count > 0) {
+        hr_reserve_enter(connection, now.steady);
+        enter(connection, now);
     } else {
         refuse(connection);
     }
@@ -154,6 +163,7 @@ static struct hr_connection *new_connection(struct hr_connections *all, enum hr_
     hr_link_init(&connection->link);
     hr_link_init(&connection->partial);
     hr_link_init(&connection->evictable);
+    hr_link_init(&connection->guest);
     hr_link_init(&connection->unread);
     connection->all = all;
     connection->door = door;
@@ -470,7 +480,7 @@ static bool allocate(struct hr_connections *connections)
 struct hr_connections *hr_connections_new(const struct hr_connections_config *config)
 {
     static const struct hr_doors rpc_alone = {.config = NULL};
-    uint32_t slot_count = config->connections_max + HR_OPERATOR_CONNECTIONS_MAX;
+    uint32_t slot_count = config->connections_max + HR_OPERATOR_CONNECTIONS_MAX + HR_RESERVED_MAX;
     struct hr_connections *connections = calloc(1, sizeof(*connections));
     if (connections == NULL) {
         return NULL;
@@ -497,6 +507,7 @@ struct hr_connections *hr_connections_new(const struct hr_connections_config *co
     hr_link_init(&connections->partial);
     hr_link_init(&connections->unproven);
     hr_link_init(&connections->operators);
+    hr_link_init(&connections->guests);
     if (!allocate(connections)) {
         hr_connections_free(connections);
         return NULL;

@@ -26,7 +26,7 @@
  * A connection proves itself by a valid token or a sealed packet; on a node without tokens, by a request. When slots or
  * memory run out, the oldest unproven connections are closed to make room. The other doors leave an eighth of the slots
  * to the RPC port, where other nodes connect. The operator's port has slots of its own, and closes its least recently
- * used connection to make room.
+ * used connection to make room. When clients have all slots, the RPC port still has a reserve for nodes and operators.
  *
  * Ending: a connection whose peer does not speak the protocol is sent what is to be sent, then shut down, and what
  * still comes in is thrown away until the peer closes too, or HR_ENDING_NS_MAX has passed: closing at once would reset
@@ -46,10 +46,16 @@
 #include "node/net/clock.h"
 #include "node/net/doors.h"
 #include "node/shard/shard.h"
+#include "region/partition.h"
 #include "rpc/api/session.h"
 
 #define HR_CONNECTIONS_BITS 20 /* of a connection's slot, in its id */
 #define HR_CONNECTIONS_MAX (UINT32_C(1) << HR_CONNECTIONS_BITS)
+
+/* The reserve of each worker, and how much of it guests may use: operators, and connections not yet identified. The
+ * rest is for the other nodes of the region. */
+#define HR_RESERVED_GUESTS_MAX 32U
+#define HR_RESERVED_MAX (HR_RESERVED_GUESTS_MAX + HR_REGION_NODES_MAX)
 
 /* The longest answer. A longer one becomes an error. */
 #define HR_ANSWER_BYTES_MAX (16U << 20)
@@ -104,7 +110,7 @@ typedef bool hr_connections_page(void *user, struct hr_span path, struct hr_page
 struct hr_connections_config {
     uv_loop_t *loop;
     const struct hr_clock *clock;     /* borrowed permanently */
-    uint32_t connections_max;         /* open at a time, 1 to HR_CONNECTIONS_MAX; others are accepted and closed */
+    uint32_t connections_max;         /* open at a time, without the reserve: 1 to HR_CONNECTIONS_MAX */
     struct hr_session_limits session; /* of each */
     const struct hr_template
         *template;              /* of the maps of checks (rpc/api/session.h): borrowed permanently. NULL: none */
@@ -127,9 +133,11 @@ struct hr_door_stats {
 };
 
 struct hr_connections_stats {
-    uint32_t open;    /* these three: without the operator's port */
-    uint64_t total;   /* accepted, and served */
-    uint64_t refused; /* too many */
+    uint32_t open;           /* these three: without the operator's port */
+    uint64_t total;          /* accepted, and served */
+    uint64_t refused;        /* too many */
+    uint32_t reserved;       /* of `open`, those in the reserve */
+    uint64_t refused_guests; /* of `refused`, those that `total` has counted too */
     uint64_t accept_failures;
     uint64_t closed_slow;   /* peers that did not read, or stopped within a message */
     uint64_t closed_broken; /* that did not speak the protocol */
@@ -149,6 +157,18 @@ struct hr_connections_stats {
     struct hr_door_stats doors[HR_DOOR_COUNT];
     struct hr_histogram latency; /* from read to written, of requests answered at once */
 };
+
+/* The connections that count towards connections_max. */
+static inline uint32_t hr_connections_clients(const struct hr_connections_stats *stats)
+{
+    return stats->open - stats->reserved;
+}
+
+/* With so many of them, the doors other than the RPC port are full. */
+static inline uint32_t hr_connections_doors_max(uint32_t connections_max)
+{
+    return connections_max - connections_max / 8;
+}
 
 struct hr_connections;
 

@@ -71,9 +71,9 @@ static void adopt(struct hr_worker *worker, struct hr_span body)
 void hr_worker_report_connections(const struct hr_worker *worker)
 {
     const struct hr_connections_stats *stats = hr_connections_stats(worker->connections);
-    const uint64_t given = stats->doors[HR_DOOR_RPC].total + stats->doors[HR_DOOR_RPC].refused;
-    const uint64_t open_max = worker->config.connections_max;
-    const uint64_t room = stats->open < open_max ? open_max - stats->open : 0; /* all doors share it */
+    const uint64_t given = stats->doors[HR_DOOR_RPC].total + stats->doors[HR_DOOR_RPC].refused - stats->refused_guests;
+    const uint64_t open_max = worker->config.connections_max, open = hr_connections_clients(stats);
+    const uint64_t room = open < open_max ? open_max - open : 0; /* all doors share it */
     hr_worker_pool_report_connections(worker->config.pool, worker->config.number,
                                       given - stats->doors[HR_DOOR_RPC].open, given + room);
 }

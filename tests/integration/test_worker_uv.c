@@ -897,6 +897,7 @@ static void connections_above_the_bound_are_refused(void **state)
         assert_true(ask(&clients[i], 0, "user", "ann"));
     }
     open_client(&rig, &third);
+    send_check(&third, 0, "user", "ann"); /* until then, it might be a node or an operator */
     assert_closed(&third);
     assert_int_equal(look(&rig)->refused, 1);
     assert_int_equal(rig.stats.open, 2);
@@ -906,8 +907,8 @@ static void connections_above_the_bound_are_refused(void **state)
     }
     open_client(&rig, &third);
     assert_true(ask(&third, 0, "user", "ann"));
-    assert_int_equal(rig.stats.total, 2);
-    assert_int_equal(look(&rig)->total, 3);
+    assert_int_equal(rig.stats.total, 3);
+    assert_int_equal(look(&rig)->total, 4);
     close_client(&third);
     close_client(&clients[1]);
     close_rig(&rig);
