@@ -101,6 +101,29 @@ static void check_load(bool is_overloaded, struct hr_problems *problems)
     }
 }
 
+static void check_connections(const struct hr_control *control, struct hr_problems *problems)
+{
+    uint32_t open = 0;
+    bool is_full = false;
+    for (uint32_t i = 0; i < control->worker_count && control->workers[i] != NULL; i++) {
+        const uint32_t clients = hr_connections_clients(hr_worker_stats(control->workers[i]));
+        is_full |= clients >= hr_connections_doors_max(control->clients_max);
+        open += clients;
+    }
+    if (!is_full) {
+        return;
+    }
+
+    char limit[64] = "rpc.connections";
+    if (control->descriptors_max != 0) {
+        (void)snprintf(limit, sizeof(limit), "its open file limit of %" PRIu64, control->descriptors_max);
+    }
+    hr_problems_add(problems, HR_PROBLEM_CONNECTIONS_FULL,
+                    "Find the client that leaks connections, or raise that limit and restart the node.",
+                    "It has %u of the %u connections that %s allows, so it may refuse new clients.", open,
+                    control->clients_max * control->worker_count, limit);
+}
+
 static void check_files(const struct hr_control *control, struct hr_problems *problems)
 {
     if (control->has_reload_fault) {
@@ -183,6 +206,7 @@ void hr_check_node(const struct hr_control *control, const struct hr_worker_sums
     check_readiness(control, now.steady, problems);
     check_store(control, sums->store_lag_ns, problems);
     check_load(sums->is_overloaded, problems);
+    check_connections(control, problems);
     check_refutations(hr_core_members(control->cores[0]), problems);
     check_files(control, problems);
     check_memory(control, &sums->memory, problems);

@@ -18,6 +18,7 @@
     X(HR_PROBLEM_NO_MAJORITY, "no_majority", "disasters.md#disaster-recovery")                                         \
     X(HR_PROBLEM_STORE_FAILING, "store_failing", "nodes.md#a-node-cannot-write-to-its-store")                          \
     X(HR_PROBLEM_OVERLOADED, "overloaded", "overload.md#a-node-is-overloaded")                                         \
+    X(HR_PROBLEM_CONNECTIONS_FULL, "connections_full", "overload.md#a-node-has-too-many-connections")                  \
     X(HR_PROBLEM_CANNOT_REFUTE, "cannot_refute", "nodes.md#a-node-is-away")                                            \
     X(HR_PROBLEM_MEMBER_DOWN, "member_down", "nodes.md#a-node-is-away")                                                \
     X(HR_PROBLEM_MEMBER_SILENT, "member_silent", "nodes.md#a-node-is-away")                                            \
