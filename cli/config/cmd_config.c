@@ -384,6 +384,7 @@ static int check_node(const char *path, bool is_json)
     struct hr_notes notes = {.count = 0};
     struct hr_own_machine machine = {.has_store = false};
     if (!hr_node_config_load(path, &config, &problem) || !hr_preflight_addresses(&config, &problem) ||
+        !hr_own_machine_check_names(&config, &notes, &problem) ||
         !hr_own_machine_check(&config, &notes, &machine, &problem) ||
         (machine.has_store && !are_readable(&config, &problem)) || !check_keys(&config, &notes, &problem)) {
         hr_own_machine_explain(&machine, &problem);

@@ -1,5 +1,6 @@
 #include "cli/config/own_machine.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <grp.h>
 #include <pwd.h>
@@ -8,6 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "gossip/transport/resolver.h"
+#include "node/admin/admin.h"
 #include "node/daemon/store/store.h"
 
 static bool check_store(struct hr_data_folder *folder, const struct hr_control *control, struct hr_notes *notes,
@@ -58,6 +61,42 @@ bool hr_own_machine_check(const struct hr_node_config *config, struct hr_notes *
     bool fits = check_store(&folder, &control, notes, ret_problem);
     hr_store_close(control.store);
     return fits && (geteuid() != 0 || store.st_uid == 0 || become_owner(&store, ret_machine, ret_problem));
+}
+
+static bool has_ipv6_address_of(const char *name)
+{
+    char host[HR_RESOLVER_ADDRESS_BYTES];
+    struct sockaddr_in6 address = {.sin6_family = AF_INET6};
+    if (!hr_resolver_pick(name, 0, host) || inet_pton(AF_INET6, host, &address.sin6_addr) != 1) {
+        return false;
+    }
+    const int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return false;
+    }
+    const bool is_bound = bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0;
+    (void)close(fd); /* nothing was written to it */
+    return is_bound;
+}
+
+bool hr_own_machine_check_names(const struct hr_node_config *config, struct hr_notes *notes,
+                                struct hr_problem *ret_problem)
+{
+    (void)hr_unreachable_name(config); /* starts the lookups */
+    hr_resolver_wait();
+    const char *name = hr_unreachable_name(config);
+    if (name == NULL) {
+        return true;
+    }
+
+    hr_problem_what(ret_problem, "%.80s has only IPv6 addresses, but the node listens on IPv4; " HR_ADVICE_LISTEN_IPV6,
+                    name);
+    hr_problem_where(ret_problem, "node %s", config->name);
+    if (has_ipv6_address_of(name)) {
+        return false;
+    }
+    hr_notes_add(notes, "%s", ret_problem->what);
+    return true;
 }
 
 void hr_own_machine_explain(const struct hr_own_machine *machine, struct hr_problem *problem)

@@ -22,4 +22,9 @@ HR_MUST bool hr_own_machine_check(const struct hr_node_config *config, struct hr
 /* Adds the user's name to a problem of permissions, which would puzzle root otherwise. */
 void hr_own_machine_explain(const struct hr_own_machine *machine, struct hr_problem *problem);
 
+/* False: the node listens with IPv4, but advertises a name whose addresses are IPv6, and this machine's. If they are
+ * another machine's, which may be a proxy, that is a note. Waits briefly for DNS. */
+HR_MUST bool hr_own_machine_check_names(const struct hr_node_config *config, struct hr_notes *notes,
+                                        struct hr_problem *ret_problem);
+
 #endif

@@ -22,7 +22,7 @@ static struct hr_address listen_address(const struct hr_init_plan *plan, const s
         if (hr_address_is_loopback(&node->rpc)) {
             host = hr_init_host_without_localhost(host);
         } else {
-            host = strchr(host, ':') != NULL ? "::" : "0.0.0.0";
+            host = strchr(host, ':') != NULL || node->has_ipv6_name ? "::" : "0.0.0.0";
         }
         (void)snprintf(address.host, sizeof(address.host), "%s", host);
     }

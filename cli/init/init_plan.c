@@ -10,7 +10,9 @@
 
 #include "base/minmax.h"
 #include "cli/init/init_settings.h"
+#include "gossip/transport/resolver.h"
 #include "limiter/policy/limit.h"
+#include "node/admin/admin.h"
 #include "node/config/doc/env_doc.h"
 #include "node/text/file_bytes.h"
 
@@ -376,6 +378,13 @@ static int add_operand(struct hr_init_plan *plan, const char *text, const char *
     return status;
 }
 
+static void note_ipv6_names(struct hr_init_plan *plan)
+{
+    for (uint32_t i = plan->old_node_count; i < plan->node_count; i++) {
+        plan->nodes[i].has_ipv6_name = hr_name_is_ipv6_only(plan->nodes[i].rpc.host);
+    }
+}
+
 int hr_init_plan_add(struct hr_init_plan *plan, struct hr_operands operands, const char *name)
 {
     uint32_t region = UINT32_MAX;
@@ -383,6 +392,11 @@ int hr_init_plan_add(struct hr_init_plan *plan, struct hr_operands operands, con
         name != NULL && operands.count > 1 ? hr_cmd_usage("--as names one node, so it takes one host") : HR_EXIT_DONE;
     for (uint32_t i = 0; i < operands.count && status == HR_EXIT_DONE; i++) {
         status = add_operand(plan, operands.at[i], name, &region);
+    }
+    if (status == HR_EXIT_DONE && plan->listen.host[0] == '\0') {
+        note_ipv6_names(plan); /* starts all lookups at once */
+        hr_resolver_wait();
+        note_ipv6_names(plan);
     }
     return status;
 }

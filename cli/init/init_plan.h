@@ -19,6 +19,7 @@ struct hr_init_node {
     uint32_t region;
     enum hr_layout layout;
     struct hr_address rpc, gossip; /* as others reach them */
+    bool has_ipv6_name;            /* its host is a name with only IPv6 addresses */
 
     /* Of a node that the folder has already. */
     struct hr_doc *settings; /* its node file */

@@ -10,6 +10,7 @@
 #include <time.h>
 
 #define HOST_BYTES 256
+#define WAIT_NS_MAX (2 * HR_NS_PER_S)
 
 struct entry {
     char host[HOST_BYTES];
@@ -123,6 +124,25 @@ void hr_resolver_lookup(const char *host, hr_ns age_ns_max, struct hr_host_addre
         *ret_resolved = entry->resolved;
     }
     (void)pthread_mutex_unlock(&lock);
+}
+
+static bool is_any_refreshing(void)
+{
+    bool is_refreshing = false;
+    (void)pthread_mutex_lock(&lock);
+    for (uint32_t i = 0; i < entry_count; i++) {
+        is_refreshing |= entries[i].is_refreshing;
+    }
+    (void)pthread_mutex_unlock(&lock);
+    return is_refreshing;
+}
+
+void hr_resolver_wait(void)
+{
+    const hr_ns deadline = now_ns() + WAIT_NS_MAX;
+    while (is_any_refreshing() && now_ns() < deadline) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = HR_NS_PER_MS}, NULL);
+    }
 }
 
 bool hr_resolver_pick(const char *host, uint32_t attempt, char ret_address[HR_RESOLVER_ADDRESS_BYTES])

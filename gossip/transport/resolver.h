@@ -28,6 +28,9 @@ bool hr_host_is_numeric(const char *host);
  * host resolves to itself. */
 void hr_resolver_lookup(const char *host, hr_ns age_ns_max, struct hr_host_addresses *ret_resolved);
 
+/* Blocks until the running refreshes have ended, but for about 2 s at most. */
+void hr_resolver_wait(void);
+
 /* The address for a connection attempt: successive attempts go through all of them. False: none is known yet. */
 bool hr_resolver_pick(const char *host, uint32_t attempt, char ret_address[HR_RESOLVER_ADDRESS_BYTES]);
 

@@ -112,6 +112,18 @@ void hr_admin_answer(struct hr_control *control, const struct hr_call *call, str
 bool hr_pages_find(struct hr_control *control, uint32_t worker, struct hr_span path, struct hr_page_buffer *buffer,
                    struct hr_page *ret_page);
 
+/* --- address_family.c ---
+ * These answer from the resolver's cache, and start a lookup. A command calls them again after hr_resolver_wait. */
+
+#define HR_ADVICE_LISTEN_IPV6 "use [::] as the host of each address under listen, as headroom init --listen :: does"
+
+/* False for a numeric host, and for a name without known addresses. */
+bool hr_name_is_ipv6_only(const char *host);
+
+/* Such a name that the node advertises for a port on which it listens with IPv4. NULL: there is none. */
+const char *hr_unreachable_name(const struct hr_node_config *config);
+void hr_log_unreachable_name(const struct hr_control *control);
+
 /* --- preflight.c ---
  * Preflight: the checks beyond syntax that start-up and `headroom config check` share. Thread: any. */
 

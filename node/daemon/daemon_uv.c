@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "gossip/transport/resolver.h"
 #include "node/admin/admin.h"
 #include "node/admin/limits/limits.h"
 #include "node/admin/status/status.h"
@@ -103,6 +104,10 @@ static bool open_workers(struct hr_daemon *daemon, struct hr_problem *problem)
             hr_worker_pool_reach(daemon->control.pool, HR_WORKER_POOL_ANSWERED);
             hr_worker_pool_reach(daemon->control.pool, HR_WORKER_POOL_SILENT);
         }
+    }
+    if (!is_open) { /* on a machine without IPv4, nng cannot listen on 0.0.0.0, and does not say why */
+        hr_resolver_wait();
+        hr_log_unreachable_name(&daemon->control);
     }
     return is_open;
 }

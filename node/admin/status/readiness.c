@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "node/admin/admin.h"
 #include "node/admin/status/status.h"
 
 /* Warn after 4 s, since a healthy start is quicker; then every 10 s. */
@@ -105,6 +106,7 @@ void hr_readiness_log_turn(struct hr_readiness_log *log, const struct hr_control
         HR_LOG_FIELDS(hr_log_text("why", hr_span_of(hr_wait_reason_text(reason))),
                       hr_log_uint("found", count_live(hr_core_members(control->cores[0]), control->config->region)),
                       hr_log_uint("bootstrap_expect", control->config->bootstrap_expect)));
+    hr_log_unreachable_name(control);
 }
 
 bool hr_is_ready(const struct hr_control *control)

@@ -9,6 +9,7 @@ import unittest
 
 HEADROOM = os.path.abspath(sys.argv[1])
 SOURCE = os.path.abspath(sys.argv[2])
+os.environ["RES_OPTIONS"] = "attempts:0"  # init and config check look names up; glibc then asks no DNS server
 
 
 def main():
