@@ -48,6 +48,8 @@ enum {
     HR_LEVEL_DROPPED_REPORTS = 6, /* the node is not told that a report was dropped, and takes it to be booked */
 
     HR_LEVEL_CUSTODY = 7, /* the node gives no receipts, and drops what it has handed over without one */
+
+    HR_LEVEL_FILE_VERSION = 7, /* a node that returns does not compare its limits file with the node's */
 };
 
 #endif

@@ -61,6 +61,7 @@ struct hr_control {
     _Atomic bool is_draining;
     bool has_door_fault; /* tokens, certificates or the files of a codec could not be reloaded */
     bool has_reload_fault;
+    bool is_file_version_set;       /* since the last reload */
     bool are_limits_saved;          /* since the last reload: see accepted.c */
     struct hr_now reloaded;         /* the last reload that succeeded */
     struct hr_problem reload_fault; /* of the last one, if it failed */

@@ -131,7 +131,7 @@ void hr_catch_up_tick(struct hr_core *first, hr_ns now)
         memset(&catch_up->round, 0, sizeof(catch_up->round));
     }
     enum hr_wait_reason reason = catch_up->round.is_behind ? HR_WAIT_CATCH_UP : HR_WAIT_NONE;
-    hr_ownership_set_behind(first->ownership, hr_placement_check_difference(first) != NULL ? HR_WAIT_LIMITS : reason);
+    hr_ownership_set_behind(first->ownership, hr_placement_check_tick(first, now) ? HR_WAIT_LIMITS : reason);
 }
 
 void hr_catch_up_receive(struct hr_core *first, uint32_t member, struct hr_span body)

@@ -12,10 +12,12 @@
 #include "node/core/limit_map.h"
 
 #define ROW_BYTES_MAX (21 + HR_LIMIT_NAME_BYTES_MAX)
+#define FILE_BYTES 19
+#define ASK_NS (100 * HR_NS_PER_MS)
 #define LASTING_NS (5 * HR_NS_PER_S)
 #define FORGOTTEN_NS (5 * HR_PLACEMENT_ANNOUNCE_NS)
 
-enum { FORM_PLACEMENTS = 0, FORM_NUMBERS = 1, FORM_DIGEST = 2 };
+enum { FORM_PLACEMENTS = 0, FORM_NUMBERS = 1, FORM_DIGEST = 2, FORM_FILE = 3 };
 
 static uint32_t hash_of_names(const struct hr_span *names, uint32_t count)
 {
@@ -88,6 +90,47 @@ static void answer(struct hr_core *first, uint32_t member)
                    (struct hr_span){(const char *)first->packet, out.used});
 }
 
+static void answer_file(struct hr_core *first, uint32_t member, hr_ns now)
+{
+    const struct hr_file_version version = hr_file_check_version(first);
+    if (version.accepted_at.ns == 0) {
+        return;
+    }
+    const enum hr_wait_reason reason = hr_ownership_wait_state(first->ownership).reason;
+    const bool serves =
+        reason == HR_WAIT_NONE || (reason != HR_WAIT_LIMITS && hr_ownership_has_majority(first->ownership, now));
+
+    uint8_t body[FILE_BYTES];
+    struct hr_le_writer out = hr_le_writer_of(body, sizeof(body));
+    hr_le_write_u8(&out, FORM_FILE);
+    hr_le_write_u8(&out, HR_PROTOCOL_LEVEL);
+    hr_le_write_u8(&out, serves);
+    hr_le_write_u64(&out, version.digest);
+    hr_le_write_u64(&out, (uint64_t)version.accepted_at.ns);
+    hr_outbox_send(&first->outbox, HR_PEER_MESSAGE_PLACEMENT, first->members->all[member].id,
+                   (struct hr_span){(const char *)body, out.used});
+}
+
+/* Another release may write the same limits differently. */
+static void note_file(struct hr_core *first, uint32_t member, struct hr_le_reader in, hr_ns now)
+{
+    const bool is_comparable = hr_le_read_u8(&in) == HR_PROTOCOL_LEVEL;
+    const bool serves = hr_le_read_u8(&in) != 0;
+    struct hr_file_version version = {0};
+    if (is_comparable) {
+        version.digest = hr_le_read_u64(&in);
+        version.accepted_at.ns = (int64_t)hr_le_read_u64(&in);
+    }
+    hr_file_check_note(first, member, version, serves, now);
+}
+
+/* The level alone does not tell, because a member reads as level 6 until its own is heard. */
+static bool names_no_file(const struct hr_core *first, uint32_t member)
+{
+    return !first->placement_check.file.answers[member].is_known &&
+           hr_member_level(&first->members->all[member]) < HR_LEVEL_FILE_VERSION;
+}
+
 static struct hr_placement_conflict conflict_of(uint32_t member, struct hr_span name)
 {
     struct hr_placement_conflict conflict = {.member = member};
@@ -138,11 +181,16 @@ void hr_placement_check_receive(struct hr_core *first, uint32_t member, struct h
     struct hr_le_reader in = hr_le_reader_of(body);
     const uint8_t form = hr_le_read_u8(&in);
     if (body.bytes == 0) {
+        answer_file(first, member, now);
         answer(first, member);
+    } else if (form == FORM_FILE && body.bytes >= FILE_BYTES) {
+        note_file(first, member, in, now);
     } else if (form == FORM_DIGEST && body.bytes == 1 + sizeof(uint64_t)) {
         note_digest(first, member, hr_le_read_u64(&in), now);
     } else if (form <= FORM_NUMBERS && first->placement_check.is_open) {
         compare(first, member, in, form == FORM_NUMBERS);
+    } else if (form <= FORM_NUMBERS && names_no_file(first, member)) {
+        hr_file_check_note(first, member, (struct hr_file_version){0}, false, now);
     }
 }
 
@@ -189,14 +237,46 @@ const struct hr_placement_conflict *hr_placement_check_difference(const struct h
     return check->is_open && !check->is_confirmed && check->difference.limit[0] != '\0' ? &check->difference : NULL;
 }
 
-bool hr_placement_check_admits(struct hr_core *first, uint32_t member)
+static void ask(struct hr_core *first, uint32_t member)
 {
-    const struct hr_member *other = &first->members->all[member];
-    if (!is_open(first) || (first->placement_check.agrees[member] && hr_placement_check_difference(first) == NULL)) {
+    hr_outbox_send(&first->outbox, HR_PEER_MESSAGE_PLACEMENT, first->members->all[member].id, HR_SPAN(""));
+}
+
+bool hr_placement_check_admits(struct hr_core *first, uint32_t member, hr_ns now)
+{
+    const bool agrees =
+        !is_open(first) || (first->placement_check.agrees[member] && hr_placement_check_difference(first) == NULL);
+    if (agrees && hr_file_check_admits(first, member, now)) {
         return true;
     }
-    hr_outbox_send(&first->outbox, HR_PEER_MESSAGE_PLACEMENT, other->id, HR_SPAN(""));
+    ask(first, member);
     return false;
+}
+
+/* Asks ahead of the members' heartbeats, so that an ordinary restart need not ignore any. */
+static void ask_for_files(struct hr_core *first, hr_ns now)
+{
+    const struct hr_members *members = first->members;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct hr_member *member = &members->all[i];
+        if (i != members->self && hr_member_is_live(member) &&
+            strcmp(member->region, members->all[members->self].region) == 0 && !hr_file_check_admits(first, i, now)) {
+            first->placement_check.ask_at = now + ASK_NS;
+            ask(first, i);
+        }
+    }
+}
+
+bool hr_placement_check_tick(struct hr_core *first, hr_ns now)
+{
+    struct hr_placement_check *check = &first->placement_check;
+    if (check->file.is_open && hr_ownership_wait_state(first->ownership).reason == HR_WAIT_NONE) {
+        check->file.is_open = false;
+    }
+    if (check->file.is_open && now >= check->ask_at) {
+        ask_for_files(first, now);
+    }
+    return hr_placement_check_difference(first) != NULL || hr_file_check_newer(first, now) != HR_MEMBER_NONE;
 }
 
 void hr_placement_check_open(struct hr_core *first, bool compares_numbers)

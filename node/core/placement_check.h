@@ -14,11 +14,15 @@
  * own check is open names no limits. From protocol level 4, any other starts with the byte 1, and adds to each limit a
  * hash of its numbers (4), the length of its name (1) and the name. A digest is the byte 2 and 8 more.
  *
+ * From level 7, each answer follows a message for the file check (file_check.h), which older nodes ignore: the byte 3,
+ * the sender's level (1), whether it serves (1), its file's digest (8), and when it accepted that file (8).
+ *
  * Thread: the first worker's. Pure. Memory: the struct, zero-filled at first. */
 #ifndef HR_NODE_CORE_PLACEMENT_CHECK_H
 #define HR_NODE_CORE_PLACEMENT_CHECK_H
 
 #include "node/core/core.h"
+#include "node/core/file_check.h"
 
 #define HR_PLACEMENT_ANNOUNCE_NS HR_NS_PER_S
 
@@ -38,6 +42,8 @@ struct hr_placement_check {
         uint64_t member, digest;
         hr_ns heard_at, differs_since;
     } digests[HR_MEMBERS_MAX];
+    struct hr_file_check file;
+    hr_ns ask_at; /* for the file check */
 };
 
 /* Call at the start of a node without a copy, before the first tick. One that never has a copy compares no numbers, or
@@ -57,7 +63,10 @@ void hr_placement_check_announce(struct hr_core *first, uint64_t digest);
 bool hr_placement_check_differs(const struct hr_core *first, uint32_t member, hr_ns now);
 
 /* The rest is for the core. False: the member's message must be ignored. */
-bool hr_placement_check_admits(struct hr_core *first, uint32_t member);
+bool hr_placement_check_admits(struct hr_core *first, uint32_t member, hr_ns now);
 void hr_placement_check_receive(struct hr_core *first, uint32_t member, struct hr_span body, hr_ns now);
+
+/* True: the node must withdraw, by this check or by the file check. */
+bool hr_placement_check_tick(struct hr_core *first, hr_ns now);
 
 #endif

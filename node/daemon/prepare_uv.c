@@ -8,7 +8,6 @@
 #include "node/admin/limits/limits.h"
 #include "node/config/watch/watch.h"
 #include "node/core/backup/backup.h"
-#include "node/core/placement_check.h"
 #include "node/daemon/daemon.h"
 #include "node/daemon/daemon_state_uv.h"
 #include "node/daemon/start/start.h"
@@ -285,9 +284,7 @@ bool hr_daemon_prepare(struct hr_daemon *daemon, struct hr_problem *ret_problem)
         !make_cores(daemon, ret_problem)) {
         return false;
     }
-    if (copy == HR_ACCEPTED_NONE) {
-        hr_placement_check_open(daemon->control.cores[0], daemon->control.config->data[0] != '\0');
-    }
+    hr_accepted_limits_ask_region(&daemon->control, daemon->data.path, copy);
     if (!fill_cores(daemon, &restore, ret_problem) ||
         !hr_restore_finish(&restore, daemon->boot, &daemon->data.secret, ret_problem)) {
         return false;

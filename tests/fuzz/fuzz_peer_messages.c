@@ -191,14 +191,16 @@ static void publish_digest(struct hr_core *from, struct hr_span value)
 static struct hr_span expect_placements(struct hr_span body, uint8_t *room)
 {
     struct hr_limit_keys keys;
+    const bool has_ids = body.at[0] != 3; /* the form of the file check */
     memcpy(room, body.at, body.bytes);
-    for (size_t at = 1; at + 16 <= body.bytes; at += 16) {
+    for (size_t at = 1; has_ids && at + 16 <= body.bytes; at += 16) {
         if (hr_limiter_limit_keys(cores[TARGET]->limiter, room[at], &keys)) {
             struct hr_le_writer writer = hr_le_writer_of(room + at, 8);
             hr_le_write_u64(&writer, keys.id);
         }
     }
     hr_placement_check_open(cores[TARGET], true);
+    hr_file_check_open(cores[TARGET]);
     return (struct hr_span){(const char *)room, body.bytes};
 }
 

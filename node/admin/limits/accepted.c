@@ -1,11 +1,14 @@
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "node/admin/admin.h"
 #include "node/admin/limits/limits.h"
 #include "node/config/limits/limits.h"
+#include "node/core/placement_check.h"
 #include "node/text/file_bytes.h"
 
 #define PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + sizeof("/" HR_ACCEPTED_LIMITS_NAME ".new"))
@@ -105,14 +108,54 @@ bool hr_accepted_limits_switch(struct hr_control *control, const char *data, boo
     return true;
 }
 
-static bool write_copy(const char *data, struct hr_span text, struct hr_problem *problem)
+/* The copy's modification time says when its limits were accepted. */
+static struct hr_wall time_of_copy(const char *data, struct hr_wall now)
 {
+    char path[PATH_BYTES];
+    struct stat status;
+    (void)snprintf(path, sizeof(path), "%s/" HR_ACCEPTED_LIMITS_NAME, data);
+    if (stat(path, &status) != 0 || status.st_mtim.tv_sec <= 0 || status.st_mtim.tv_sec > now.ns / HR_NS_PER_S) {
+        return (struct hr_wall){1}; /* unknown, so any other file counts as newer */
+    }
+    return (struct hr_wall){status.st_mtim.tv_sec * HR_NS_PER_S + status.st_mtim.tv_nsec};
+}
+
+/* A file with the same limits keeps its time, or a reload would make an outdated file the newest. */
+static void set_file_version(struct hr_control *control, struct hr_wall accepted_at)
+{
+    const struct hr_file_version old = hr_file_check_version(control->cores[0]);
+    const uint64_t digest = hr_limits_digest_file(hr_catalog_file(control->catalog));
+    if (old.accepted_at.ns == 0 || digest != old.digest) {
+        accepted_at.ns = hr_max(accepted_at.ns, old.accepted_at.ns + 1);
+        hr_file_check_set_version(control->cores[0], (struct hr_file_version){digest, accepted_at});
+    }
+    control->is_file_version_set = true;
+}
+
+void hr_accepted_limits_ask_region(struct hr_control *control, const char *data, enum hr_accepted_copy copy)
+{
+    const struct hr_wall now = hr_clock_now(control->clock).wall;
+    const bool runs_copy = copy == HR_ACCEPTED_SAME || control->has_reload_fault;
+    set_file_version(control, runs_copy ? time_of_copy(data, now) : now);
+    if (runs_copy) {
+        hr_file_check_open(control->cores[0]);
+    } else if (copy == HR_ACCEPTED_NONE) {
+        hr_placement_check_open(control->cores[0], control->config->data[0] != '\0');
+    }
+}
+
+static bool write_copy(const char *data, struct hr_span text, struct hr_wall accepted_at, struct hr_problem *problem)
+{
+    const struct timespec time = {accepted_at.ns / HR_NS_PER_S, accepted_at.ns % HR_NS_PER_S};
     char path[PATH_BYTES], fresh[PATH_BYTES];
     (void)snprintf(path, sizeof(path), "%s/" HR_ACCEPTED_LIMITS_NAME, data);
     (void)snprintf(fresh, sizeof(fresh), "%s/" HR_ACCEPTED_LIMITS_NAME ".new", data);
     FILE *out = fopen(fresh, "we");
-    bool is_written =
-        out != NULL && fwrite(text.at, 1, text.bytes, out) == text.bytes && fflush(out) == 0 && fsync(fileno(out)) == 0;
+    bool is_written = out != NULL && fwrite(text.at, 1, text.bytes, out) == text.bytes && fflush(out) == 0;
+    if (is_written) {
+        (void)futimens(fileno(out), (struct timespec[]){time, time}); /* else the time of writing stands in */
+        is_written = fsync(fileno(out)) == 0;
+    }
     is_written &= out != NULL && fclose(out) == 0;
     return (is_written && rename(fresh, path) == 0) || hr_problem_errno(problem, path, "cannot write the file");
 }
@@ -128,6 +171,9 @@ static void warn_of_lists(const struct hr_control *control)
 
 void hr_accepted_limits_turn(struct hr_control *control, const char *data)
 {
+    if (!control->is_file_version_set) {
+        set_file_version(control, control->reloaded.wall);
+    }
     if (control->are_limits_saved || !control->has_taken_part || control->config->data[0] == '\0') {
         return;
     }
@@ -136,7 +182,8 @@ void hr_accepted_limits_turn(struct hr_control *control, const char *data)
     const struct hr_span text = hr_catalog_file(control->catalog)->text; /* empty if it is the copy, or no file */
     struct hr_file_bytes copy = read_copy(data);
     struct hr_problem problem;
-    if (text.bytes > 0 && !has_text(copy, text) && !write_copy(data, text, &problem)) {
+    if (text.bytes > 0 && !has_text(copy, text) &&
+        !write_copy(data, text, hr_file_check_version(control->cores[0]).accepted_at, &problem)) {
         hr_control_log(control, HR_LOG_ERROR, "limits_not_saved",
                        HR_LOG_FIELDS(hr_log_text("what", hr_span_of(problem.what)),
                                      hr_log_text("where", hr_span_of(problem.where))));

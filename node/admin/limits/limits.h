@@ -41,6 +41,10 @@ HR_MUST bool hr_accepted_limits_try(struct hr_control *control, struct hr_limits
 HR_MUST bool hr_accepted_limits_switch(struct hr_control *control, const char *data, bool may_fall_back,
                                        struct hr_problem *ret_problem);
 
+/* The last step, once the cores exist: has the node compare its limits with its region's, unless the operator has
+ * just changed them. */
+void hr_accepted_limits_ask_region(struct hr_control *control, const char *data, enum hr_accepted_copy copy);
+
 /* Call in each turn. After a start or a reload it replaces the copy with the file in force, and logs a failure or a
  * doubtful list. It waits until the node has been ready, because the version gate may refuse the file until then. */
 void hr_accepted_limits_turn(struct hr_control *control, const char *data);
@@ -206,7 +210,8 @@ struct hr_limits_compare {
     bool is_outdated, differs; /* as last logged */
 };
 
-/* Of the set's policy, and of one limit's definition. They are equal on nodes of one release. */
+/* Of a file, of the set's policy, and of one limit's definition. They are equal on nodes of one release. */
+uint64_t hr_limits_digest_file(const struct hr_limits_file *file);
 uint64_t hr_limits_digest_policy(const struct hr_limit_set *set);
 uint64_t hr_limits_digest_limit(const struct hr_limit_set *set, uint32_t index);
 

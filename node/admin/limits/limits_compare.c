@@ -42,6 +42,21 @@ static uint64_t digest_of(const struct hr_limit_set *set)
     return sum;
 }
 
+uint64_t hr_limits_digest_file(const struct hr_limits_file *file)
+{
+    return digest_of(
+        &(struct hr_limit_set){.limits = file->limits, .limit_count = file->limit_count, .policy = file->policy});
+}
+
+static void log_newer_file(const struct hr_control *control, uint32_t member)
+{
+    hr_control_log(
+        control, HR_LOG_ERROR, "limits_outdated",
+        HR_LOG_FIELDS(hr_log_text("member", hr_span_of(hr_core_members(control->cores[0])->all[member].name)),
+                      hr_log_text("what", HR_SPAN("that member has a newer limits file, so this node takes "
+                                                  "no partitions: give it that file, and reload it"))));
+}
+
 static void log_refusal(const struct hr_control *control, const struct hr_placement_conflict *difference)
 {
     const struct hr_member *member = &hr_core_members(control->cores[0])->all[difference->member];
@@ -67,10 +82,13 @@ void hr_limits_compare_turn(struct hr_limits_compare *compare, const struct hr_c
     hr_placement_check_announce(first, compare->digest);
 
     const struct hr_placement_conflict *difference = hr_placement_check_difference(first);
+    const uint32_t newer = hr_file_check_newer(first, now);
     if (difference != NULL && !compare->is_outdated) {
         log_refusal(control, difference);
+    } else if (newer != HR_MEMBER_NONE && !compare->is_outdated) {
+        log_newer_file(control, newer);
     }
-    compare->is_outdated = difference != NULL;
+    compare->is_outdated = difference != NULL || newer != HR_MEMBER_NONE;
 
     const struct hr_members *members = hr_core_members(first);
     uint32_t other = 0;

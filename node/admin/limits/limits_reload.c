@@ -43,6 +43,7 @@ void hr_limits_reload(struct hr_control *control, struct hr_limits_file *file, c
     if (!control->has_reload_fault) {
         control->reloaded = now;
         control->are_limits_saved = false;
+        control->is_file_version_set = false;
     }
     hr_limits_retry_refused(control, now);
     log_reload(control, now);
