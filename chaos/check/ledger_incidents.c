@@ -59,6 +59,12 @@ static bool overlaps(const struct hr_bill_sent *sent, int64_t from_s, int64_t to
     return sent->from_s <= to_s && from_s <= sent->to_s;
 }
 
+/* The ledger already allows for the periods that a step may have moved a call to. */
+static bool widens_bound(const struct hr_incident *incident)
+{
+    return incident->cause != HR_CAUSE_CLOCK_STEP;
+}
+
 /* A call counts once, also if several incidents overlap it. */
 static uint64_t sent_during(const struct hr_bill *bill, struct hr_ledger_incidents incidents)
 {
@@ -66,7 +72,8 @@ static uint64_t sent_during(const struct hr_bill *bill, struct hr_ledger_inciden
     for (uint32_t i = 0; i < bill->sent_count; i++) {
         bool is_during = false;
         for (uint32_t k = 0; k < incidents.count && !is_during; k++) {
-            is_during = overlaps(&bill->sent[i], incidents.all[k].start_s, incidents.all[k].end_s);
+            is_during = widens_bound(&incidents.all[k]) &&
+                        overlaps(&bill->sent[i], incidents.all[k].start_s, incidents.all[k].end_s);
         }
         units += is_during ? bill->sent[i].units : 0;
     }
@@ -134,6 +141,9 @@ struct hr_bill_bound hr_bill_bound(const struct hr_ledger *ledger, const struct 
     const uint64_t sent = sent_during(account->bill, incidents);
     struct hr_bill_bound bound = {sent, sent};
     for (uint32_t i = 0; i < incidents.count; i++) {
+        if (!widens_bound(&incidents.all[i])) {
+            continue;
+        }
         bound.above +=
             times_charged(ledger, domain, &incidents.all[i]) * preallocated_or_lent(ledger, account, &incidents.all[i]);
     }
@@ -163,6 +173,10 @@ void hr_ledger_note_trouble(struct hr_ledger *ledger, struct hr_ledger_domain *d
 static bool is_explained(const struct hr_ledger *ledger, const struct hr_ledger_domain *domain,
                          const struct hr_incident *incident)
 {
+    if (incident->cause == HR_CAUSE_CLOCK_STEP) {
+        return hr_ledger_may_have_followed_step(ledger);
+    }
+
     const struct hr_ledger_clocks *clocks = &ledger->clocks;
     const hr_ns error = hr_ledger_wall_error(ledger) + HR_LEDGER_REGION_TIME_NS;
     const hr_ns early = ledger->config.epoch - error + clocks->step_min;

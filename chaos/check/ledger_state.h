@@ -239,9 +239,14 @@ static inline bool hr_domain_is_disturbed(const struct hr_ledger_domain *domain)
     return domain->outage.trouble >= HR_LEDGER_LOSSES || domain->outage.has_failed_over;
 }
 
+static inline bool hr_ledger_may_have_followed_step(const struct hr_ledger *ledger)
+{
+    return ledger->clocks.step_min != ledger->clocks.step_max;
+}
+
 static inline bool hr_ledger_may_be_brief(const struct hr_ledger *ledger)
 {
-    return ledger->had_fault || ledger->had_stopped_region;
+    return ledger->had_fault || ledger->had_stopped_region || hr_ledger_may_have_followed_step(ledger);
 }
 
 #define HR_ENTRY_FORMAT "%.*s, counter %u of region %s: "

@@ -13,7 +13,7 @@
 #define APART_NS (20 * HR_NS_PER_MS)
 #define ANSWERED_NS (2 * HR_NS_PER_S)
 
-#define INCIDENTS_MAX (HR_SIM_REGIONS_MAX * (HR_CAUSE_LATE_CHANGE + 1) * (HR_INCIDENTS_KEPT + 1))
+#define INCIDENTS_MAX (HR_SIM_REGIONS_MAX * HR_CAUSES * (HR_INCIDENTS_KEPT + 1))
 
 static const struct hr_limit *limit_of(const struct hr_sim *sim, const struct hr_sim_touch *touch)
 {
@@ -39,7 +39,10 @@ static struct hr_ledger_incidents list_incidents(const struct hr_sim_member *mem
     uint32_t count = 0;
     for (uint32_t i = first; i < end; i++) {
         const uint64_t region = hr_estimates_region_of(hr_span_of(hr_sim_region_name(i)));
-        for (enum hr_cause cause = 0; hr_cause_class(cause) == HR_ACCURACY_BRIEF; cause++) {
+        for (enum hr_cause cause = 0; cause < HR_CAUSES; cause++) {
+            if (hr_cause_class(cause) != HR_ACCURACY_BRIEF) {
+                continue;
+            }
             for (uint32_t cursor = 0; hr_incidents_next(marks, region, cause, &cursor, &incident);) {
                 all[count++] = incident;
             }

@@ -109,6 +109,9 @@ void hr_estimates_note_closed_change(struct hr_estimates *estimates);
 /* Adds an incident of a member (0: of none in particular). It marks no counter. */
 void hr_estimates_add_incident(struct hr_estimates *estimates, enum hr_cause cause, uint64_t member);
 
+/* Adds an incident of HR_CAUSE_CLOCK_STEP. */
+void hr_estimates_add_clock_step(struct hr_estimates *estimates, struct hr_wall from, struct hr_wall until);
+
 /* Makes the marks and incidents of all regions hold for this one, after its name has changed. A counter's mark cannot
  * be traced to its counter, so it then covers all. */
 void hr_estimates_adopt_marks(struct hr_estimates *estimates);

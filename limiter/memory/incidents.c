@@ -29,6 +29,7 @@ const char *hr_cause_name(enum hr_cause cause)
         [HR_CAUSE_CHANGED_LIMIT] = "changed_limit",
         [HR_CAUSE_CHANGED_REGIONS] = "changed_regions",
         [HR_CAUSE_EARLIER_RELEASE] = "earlier_release",
+        [HR_CAUSE_CLOCK_STEP] = "clock_step",
     };
     hr_assert(cause < HR_CAUSES);
     return names[cause];

@@ -33,6 +33,8 @@ enum hr_cause {
     HR_CAUSE_CHANGED_LIMIT,
     HR_CAUSE_CHANGED_REGIONS,
     HR_CAUSE_EARLIER_RELEASE, /* a fault under a release that has no classes of marks, or beside a node of one */
+    /* Brief, for all counters of the region whose period begins or ends during it. */
+    HR_CAUSE_CLOCK_STEP, /* a step of the clocks was held, and then followed */
     HR_CAUSES,
 };
 
@@ -40,7 +42,7 @@ const char *hr_cause_name(enum hr_cause cause);
 
 static inline enum hr_accuracy hr_cause_class(enum hr_cause cause)
 {
-    return cause <= HR_CAUSE_LATE_CHANGE ? HR_ACCURACY_BRIEF : HR_ACCURACY_LOSS;
+    return cause <= HR_CAUSE_LATE_CHANGE || cause == HR_CAUSE_CLOCK_STEP ? HR_ACCURACY_BRIEF : HR_ACCURACY_LOSS;
 }
 
 /* Times are Unix seconds, and both ends belong to it. */

@@ -100,6 +100,14 @@ static void note_work(struct hr_core *first, hr_ns now)
     }
 }
 
+static void note_lost_regions(struct hr_core *first)
+{
+    if (first->caps != NULL) {
+        const struct hr_lost_regions lost = hr_cap_keeper_lost_regions(first->caps);
+        hr_ownership_note_lost_regions(first->ownership, &lost);
+    }
+}
+
 void hr_core_tick_region(struct hr_core *core, struct hr_now now)
 {
     if (core->is_alone && hr_core_is_region_due(core, now)) {
@@ -133,6 +141,7 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
             note_seeds(core, now.steady);
         }
         note_work(core, now.steady);
+        note_lost_regions(core);
         hr_ownership_tick(core->ownership, now);
     }
     hr_core_update_estimates(core, now);

@@ -28,6 +28,18 @@ struct hr_clock_report {
     struct hr_region_clock others[HR_SWIM_REGIONS_MAX];
 };
 
+/* The regions that an operator has removed as lost. The names are borrowed for as long as the node runs. */
+struct hr_lost_regions {
+    uint32_t count;
+    struct hr_span names[HR_SWIM_REGIONS_MAX];
+    bool are_all_others;
+};
+
+/* A step that was held and then followed. It spans all that the region's time and its clocks showed meanwhile. */
+struct hr_late_step {
+    struct hr_wall from, until;
+};
+
 static inline struct hr_region_clock hr_region_clock_of(const char *region, int64_t ahead_ns)
 {
     const int64_t size_s = ((ahead_ns < 0 ? -ahead_ns : ahead_ns) + HR_NS_PER_S / 2) / HR_NS_PER_S;

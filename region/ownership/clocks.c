@@ -179,6 +179,28 @@ static bool is_step_confirmed(const struct hr_clocks *clocks, int64_t common_ns,
            hr_remote_clocks_confirm(&clocks->remote, clocks->agreed.ahead_ns, now);
 }
 
+static void hold_step(struct hr_clocks *clocks, hr_ns now)
+{
+    struct hr_clock_hold *hold = &clocks->hold;
+    if (hold->since == 0) {
+        hold->since = now;
+    }
+    hold->is_long |= now - hold->since > HR_CLOCK_STEP_NS || !hr_remote_clocks_are_heard(&clocks->remote, now);
+}
+
+/* If a held step proves right, usage may have counted in the wrong period. One that was undone has done no harm. */
+static void follow_clocks(struct hr_clocks *clocks, hr_ns now)
+{
+    const int64_t old_ns = clocks->wall.ahead_ns, new_ns = clocks->agreed.ahead_ns;
+    if (clocks->hold.is_long && !are_close(old_ns, new_ns, now)) {
+        clocks->late_step = (struct hr_late_step){{hr_clock_shows(hr_min(old_ns, new_ns), clocks->hold.since)},
+                                                  {hr_clock_shows(hr_max(old_ns, new_ns), now)}};
+        clocks->has_late_step = true;
+    }
+    clocks->hold = (struct hr_clock_hold){0};
+    clocks->wall.ahead_ns = new_ns;
+}
+
 /* The region's time follows its clocks, unless they have stepped and that is not confirmed yet. */
 static void update_wall(struct hr_clocks *clocks, int64_t common_ns, hr_ns now)
 {
@@ -190,8 +212,10 @@ static void update_wall(struct hr_clocks *clocks, int64_t common_ns, hr_ns now)
         clocks->has_time && hr_remote_clocks_can_confirm(&clocks->remote) && !hr_defect(NO_CLOCK_HOLD);
     const bool is_held = is_guarded && !are_close(clocks->agreed.ahead_ns, clocks->wall.ahead_ns, now) &&
                          !is_step_confirmed(clocks, common_ns, now);
-    if (!is_held) {
-        clocks->wall.ahead_ns = clocks->agreed.ahead_ns;
+    if (is_held) {
+        hold_step(clocks, now);
+    } else {
+        follow_clocks(clocks, now);
     }
     /* A node without peers must not use its wall clock directly either, or it would follow a step at once. */
     clocks->wall.is_known = clocks->agreed.is_known || is_guarded;

@@ -65,6 +65,12 @@ struct hr_clocks {
     struct hr_common_wall agreed; /* what the region's clocks show */
     struct hr_common_wall wall;   /* the region's time: the same, unless a step is held */
     bool has_time;                /* this node has served by that time, or has it from a peer that does */
+    struct hr_clock_hold {
+        hr_ns since;  /* 0: no step is held */
+        bool is_long; /* it is more than the wait for regions that step together */
+    } hold;
+    struct hr_late_step late_step; /* valid if has_late_step, which its reader clears */
+    bool has_late_step;
     struct hr_remote_clocks remote;
     struct hr_clock_doubt doubt;
     struct hr_peer_clock {

@@ -134,12 +134,22 @@ bool hr_remote_clocks_receive(struct hr_remote_clocks *clocks, uint32_t member, 
 
 /* --- comparing --- */
 
+static bool is_lost(const struct hr_remote_clocks *clocks, uint32_t member)
+{
+    for (uint32_t i = 0; i < clocks->lost.count; i++) {
+        if (hr_span_equal(clocks->lost.names[i], hr_span_of(clocks->members->all[member].region))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool hr_remote_clocks_can_confirm(const struct hr_remote_clocks *clocks)
 {
     const struct hr_members *members = clocks->members;
     bool has_older = false;
     for (uint32_t i = 0; i < members->count; i++) {
-        if (!is_remote(members, i) || members->all[i].state == HR_MEMBER_LEFT) {
+        if (!is_remote(members, i) || members->all[i].state == HR_MEMBER_LEFT || is_lost(clocks, i)) {
             continue;
         }
         if (hr_member_understands(&members->all[i], HR_PEER_MESSAGE_REMOTE_CLOCK)) {
@@ -147,7 +157,7 @@ bool hr_remote_clocks_can_confirm(const struct hr_remote_clocks *clocks)
         }
         has_older = true;
     }
-    return clocks->expects_regions && !has_older;
+    return clocks->expects_regions && !clocks->lost.are_all_others && !has_older;
 }
 
 /* How far a region's clocks are from some time, by the node of that region whose reading is closest. */
@@ -194,13 +204,18 @@ static struct distances distances_from(const struct hr_remote_clocks *clocks, in
     struct distances distances = {0};
     for (uint32_t i = 0; i < clocks->members->count; i++) {
         const struct hr_remote_clock *clock = &clocks->by_member[i];
-        if (clock->arrived_at != 0 && now - clock->arrived_at < VALID_NS) {
+        if (clock->arrived_at != 0 && now - clock->arrived_at < VALID_NS && !is_lost(clocks, i)) {
             struct distance distance = distance_of(clock, ahead_ns, now);
             distance.region = clocks->members->all[i].region;
             add_distance(&distances, distance);
         }
     }
     return distances;
+}
+
+bool hr_remote_clocks_are_heard(const struct hr_remote_clocks *clocks, hr_ns now)
+{
+    return distances_from(clocks, 0, now).count > 0;
 }
 
 bool hr_remote_clocks_confirm(const struct hr_remote_clocks *clocks, int64_t ahead_ns, hr_ns now)

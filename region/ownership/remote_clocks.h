@@ -44,6 +44,7 @@ struct hr_remote_clocks {
     const struct hr_members *members;
     struct hr_outbox *outbox;
     bool expects_regions; /* the node file lists other regions */
+    struct hr_lost_regions lost;
     hr_ns send_at;
     int64_t told_ns; /* this region's clocks, as last sent */
     struct hr_remote_clock {
@@ -66,8 +67,12 @@ bool hr_remote_clocks_await_answer(const struct hr_remote_clocks *clocks);
 /* `member` is of another region. False: the message is malformed. */
 bool hr_remote_clocks_receive(struct hr_remote_clocks *clocks, uint32_t member, struct hr_span body, hr_ns now);
 
-/* True if another region could confirm a step, now or when it is back in reach. Earlier releases cannot. */
+/* True if another region could confirm a step, now or when it is back in reach. Lost regions and earlier
+ * releases cannot. */
 bool hr_remote_clocks_can_confirm(const struct hr_remote_clocks *clocks);
+
+/* True if some region is heard. O(members). */
+bool hr_remote_clocks_are_heard(const struct hr_remote_clocks *clocks, hr_ns now);
 
 /* True if at least half of the regions that are heard, and at least one, certainly show this time to within
  * HR_CLOCK_STEP_NS. O(members). */

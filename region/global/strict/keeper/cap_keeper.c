@@ -284,6 +284,19 @@ uint32_t hr_cap_keeper_removed(const struct hr_cap_keeper *keeper)
     return keeper->peers.stopped;
 }
 
+struct hr_lost_regions hr_cap_keeper_lost_regions(const struct hr_cap_keeper *keeper)
+{
+    const struct hr_cap_regions *regions = &keeper->config.regions;
+    struct hr_lost_regions lost = {0};
+    for (uint32_t k = 0; k < regions->count; k++) {
+        if (k != regions->self && (keeper->peers.stopped >> k & 1) != 0) {
+            lost.names[lost.count++] = regions->names[k];
+        }
+    }
+    lost.are_all_others = lost.count + 1 == regions->count;
+    return lost;
+}
+
 bool hr_cap_keeper_is_removed(const struct hr_cap_keeper *keeper)
 {
     struct hr_span value;

@@ -162,6 +162,9 @@ bool hr_cap_keeper_has_limits(const struct hr_cap_keeper *keeper);
 /* A bit for each removed region. */
 uint32_t hr_cap_keeper_removed(const struct hr_cap_keeper *keeper);
 
+/* The same regions, by name. */
+struct hr_lost_regions hr_cap_keeper_lost_regions(const struct hr_cap_keeper *keeper);
+
 /* True if another region has declared this one lost. */
 bool hr_cap_keeper_is_removed(const struct hr_cap_keeper *keeper);
 

@@ -73,7 +73,7 @@ static bool find_incident(enum hr_cause cause, struct hr_incident *ret_incident)
 
 static void each_cause_has_its_class_its_counters_and_its_periods(void **state)
 {
-    for (enum hr_cause cause = 0; cause < HR_CAUSES; cause++) {
+    for (enum hr_cause cause = 0; cause < HR_CAUSE_CLOCK_STEP; cause++) {
         const bool is_brief = cause <= HR_CAUSE_LATE_CHANGE;
         const enum hr_accuracy want = is_brief ? HR_ACCURACY_BRIEF : HR_ACCURACY_LOSS;
         struct hr_incident incident;
@@ -426,6 +426,21 @@ static void a_run_from_an_outdated_table_learns_of_the_runs_that_it_missed(void 
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+static void a_clock_step_marks_the_periods_that_begin_or_end_in_it(void **state)
+{
+    (void)state;
+    const int64_t end_s = NOW_S - DAY_S;
+    hr_estimates_add_clock_step(&eu, (struct hr_wall){(end_s - 60) * HR_NS_PER_S},
+                                (struct hr_wall){end_s * HR_NS_PER_S});
+    assert_int_equal(accuracy_between(end_s - DAY_S, end_s), HR_ACCURACY_BRIEF);
+    assert_int_equal(accuracy_between(end_s, INT64_MAX), HR_ACCURACY_BRIEF);
+    assert_int_equal(accuracy_between(end_s - 60, end_s + 1), HR_ACCURACY_EXACT);
+    assert_int_equal(accuracy(&us, ann, true), HR_ACCURACY_BRIEF);
+    assert_int_equal(accuracy(&us, ann, false), HR_ACCURACY_EXACT);
+    hr_estimates_adopt_marks(&us);
+    assert_int_equal(accuracy(&us, ann, false), HR_ACCURACY_BRIEF);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -447,6 +462,7 @@ int main(void)
         TEST(a_reset_marks_its_counter_only_in_an_unsettled_region_or_just_before),
         TEST(resets_of_other_counters_mark_few),
         TEST(a_run_from_an_outdated_table_learns_of_the_runs_that_it_missed),
+        cmocka_unit_test_setup_teardown(a_clock_step_marks_the_periods_that_begin_or_end_in_it, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
 /* Whole regions whose clocks step, or are wrong from the start: three regions of two cores. */
+#include "node/core/core_state.h"
 #include "tests/unit/node/core/cap_cluster.h"
 
 #define SECONDS(n) ((n)*HR_NS_PER_S)
@@ -47,6 +48,17 @@ static int64_t reported_s(const struct world *world, uint32_t region, uint32_t s
     }
     assert_string_equal(report.own.region, region_names[subject]);
     return report.own.ahead_s;
+}
+
+/* The length of the region's latest incident `clock_step`; 0 if it has none. */
+static int64_t incident_s(const struct world *world, uint32_t region)
+{
+    const uint32_t node = region * NODES_EACH;
+    const struct hr_estimates *estimates = world->cluster.cores[node]->estimates;
+    struct hr_incident step;
+    return hr_incidents_next(estimates->marks, estimates->region, HR_CAUSE_CLOCK_STEP, &(uint32_t){0}, &step)
+               ? step.length_s
+               : 0;
 }
 
 static void one_regions_step_is_held_and_reported(void **state)
@@ -118,6 +130,8 @@ static void a_region_that_is_cut_off_holds_a_step_until_it_hears_the_others(void
     cut(world, US, false);
     idle(world, 8000);
     must_go_by(world, US, DAYS(1));
+    assert_in_range(incident_s(world, US), HR_S_PER_DAY + 1, HR_S_PER_DAY + 11);
+    assert_int_equal(incident_s(world, EU), 0);
     close_world(world);
 }
 
@@ -264,6 +278,21 @@ static void a_region_that_starts_wrong_is_reported_and_can_be_corrected(void **s
     close_world(world);
 }
 
+static void a_long_hold_is_an_incident_only_if_the_step_is_followed(void **state)
+{
+    (void)state;
+    struct world *world = open_on_time();
+    set_clocks(world, US, -DAYS(1));
+    set_clocks(world, AP, DAYS(1));
+    idle(world, 12000);
+    set_clocks(world, EU, -DAYS(1));
+    set_clocks(world, AP, 0);
+    idle(world, 1000);
+    assert_in_range(incident_s(world, US), HR_S_PER_DAY + 11, HR_S_PER_DAY + 14);
+    assert_int_equal(incident_s(world, EU) + incident_s(world, AP), 0);
+    close_world(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -278,6 +307,7 @@ int main(void)
         cmocka_unit_test(a_node_whose_steady_clock_jumps_returns_to_its_regions_time),
         cmocka_unit_test(a_node_that_is_left_alone_sees_that_a_step_was_undone),
         cmocka_unit_test(a_region_that_starts_wrong_is_reported_and_can_be_corrected),
+        cmocka_unit_test(a_long_hold_is_an_incident_only_if_the_step_is_followed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

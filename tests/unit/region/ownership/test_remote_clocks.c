@@ -141,6 +141,21 @@ static void malformed_messages_are_refused(void **state)
     }
 }
 
+static void a_step_waits_until_all_other_regions_are_lost(void **state)
+{
+    (void)state;
+    clocks.expects_regions = true;
+    for (uint32_t i = 1; i < MEMBERS; i++) {
+        assert_true(hr_remote_clocks_can_confirm(&clocks));
+        hear_at_once(i, 0);
+        clocks.lost.names[clocks.lost.count++] = hr_span_of(all[i].region);
+        assert_false(hr_remote_clocks_confirm(&clocks, AHEAD, NOW));
+    }
+    assert_true(hr_remote_clocks_can_confirm(&clocks)); /* a region of the node file has not been met */
+    clocks.lost.are_all_others = true;
+    assert_false(hr_remote_clocks_can_confirm(&clocks));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -150,6 +165,7 @@ int main(void)
         cmocka_unit_test_setup(only_regions_of_this_release_can_confirm, set_up),
         cmocka_unit_test_setup(only_an_answer_or_a_death_ends_the_wait_for_a_member, set_up),
         cmocka_unit_test_setup(malformed_messages_are_refused, set_up),
+        cmocka_unit_test_setup(a_step_waits_until_all_other_regions_are_lost, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
