@@ -33,8 +33,9 @@ static const struct hr_help help = {
 #define FITTED_RPS_DEFAULT 2000
 #define SILENT_NS (2 * HR_SIM_TRAFFIC_FROM_NS) /* clients fall silent as long before the end as they start late */
 
-enum workload { UNCHOSEN, FITTED, MIXED, CUSTOMERS, RECORDED };
-static const char *const workloads[RECORDED + 1] = {[FITTED] = "fitted", [MIXED] = "mixed", [CUSTOMERS] = "customers"};
+enum workload { UNCHOSEN, FITTED, MIXED, CUSTOMERS, MOVING, RECORDED };
+static const char *const workloads[RECORDED + 1] = {
+    [FITTED] = "fitted", [MIXED] = "mixed", [CUSTOMERS] = "customers", [MOVING] = "moving"};
 
 enum clocks { DRAWN, RIGHT, WRONG };
 
@@ -61,7 +62,7 @@ struct wishes {
     uint64_t flush_ns;
     hr_ns start_ns;
     uint64_t strikes;
-    bool has_region_faults, has_transfer_faults; /* --faults names them */
+    bool has_region_faults, has_transfer_faults, has_slow_links; /* --faults names them */
     const char *schedule_path;
     int builtin; /* an index into builtins */
     enum workload workload;
@@ -70,6 +71,11 @@ struct wishes {
     bool no_shrink, has_operator;
     const char *faults; /* as given */
 };
+
+static bool has_customers(const struct wishes *wishes)
+{
+    return wishes->workload == CUSTOMERS || wishes->workload == MOVING;
+}
 
 struct run {
     struct wishes wishes;
@@ -99,7 +105,7 @@ static bool parse_hours(const char *text, void *lasts_ns)
 
 static bool parse_workload(const char *text, void *to)
 {
-    for (enum workload workload = FITTED; workload <= CUSTOMERS; workload++) {
+    for (enum workload workload = FITTED; workload <= MOVING; workload++) {
         if (strcmp(text, workloads[workload]) == 0) {
             *(enum workload *)to = workload;
             return true;
@@ -146,7 +152,7 @@ static bool parse_faults(const char *text, void *to)
     struct wishes *wishes = to;
     wishes->faults = text;
     wishes->strikes = 0;
-    wishes->has_region_faults = wishes->has_transfer_faults = false;
+    wishes->has_region_faults = wishes->has_transfer_faults = wishes->has_slow_links = false;
     if (strcmp(text, "none") == 0) {
         return true;
     }
@@ -158,6 +164,8 @@ static bool parse_faults(const char *text, void *to)
             wishes->has_region_faults = true;
         } else if (hr_span_equal(name, HR_SPAN(HR_TRANSFER_FAULTS_NAME))) {
             wishes->has_transfer_faults = true;
+        } else if (hr_span_equal(name, HR_SPAN(HR_SLOW_LINKS_NAME))) {
+            wishes->has_slow_links = true;
         } else if (hr_strike_find(name, &strike)) {
             wishes->strikes |= HR_STRIKE_BIT(strike);
         } else {
@@ -203,7 +211,7 @@ static int complete(struct wishes *wishes)
     if (shared->lasts_ns < HR_SIM_NS_MIN) {
         return hr_cmd_usage("--lasts must be a time from 20s to 366d");
     }
-    if (wishes->workload == CUSTOMERS && wishes->keys != 0 &&
+    if (has_customers(wishes) && wishes->keys != 0 &&
         (wishes->keys < HR_CUSTOMERS_MIN || wishes->keys > HR_SIM_CUSTOMERS_MAX)) {
         return hr_cmd_usage("--keys must be %d to %d for the customer workload", HR_CUSTOMERS_MIN,
                             HR_SIM_CUSTOMERS_MAX);
@@ -219,12 +227,13 @@ static int complete(struct wishes *wishes)
         (shared->cluster.nodes_each == 1 || shared->lasts_ns < HR_TRANSFER_FAULTS_RUN_NS_MIN)) {
         return hr_cmd_usage("--faults " HR_TRANSFER_FAULTS_NAME " needs --nodes 2 or more, and --lasts 50s or more");
     }
-    if (wishes->has_region_faults && shared->cluster.nodes_each == 1) {
-        return hr_cmd_usage("--faults " HR_REGION_FAULTS_NAME " needs --nodes 2 or more");
+    const bool needs_regions = wishes->has_region_faults || wishes->has_slow_links;
+    const char *name = wishes->has_region_faults ? HR_REGION_FAULTS_NAME : HR_SLOW_LINKS_NAME;
+    if (needs_regions && shared->cluster.nodes_each == 1) {
+        return hr_cmd_usage("--faults %s needs --nodes 2 or more", name);
     }
-    if (wishes->has_region_faults && shared->cluster.regions[0] != '\0' &&
-        strchr(shared->cluster.regions, ',') == NULL) {
-        return hr_cmd_usage("--faults " HR_REGION_FAULTS_NAME " needs --regions 2 or more");
+    if (needs_regions && shared->cluster.regions[0] != '\0' && strchr(shared->cluster.regions, ',') == NULL) {
+        return hr_cmd_usage("--faults %s needs --regions 2 or more", name);
     }
     return HR_EXIT_DONE;
 }
@@ -246,8 +255,9 @@ static int parse(int argc, char **argv, struct wishes *wishes)
         {"workload", "NAME",
          "fitted (default with --limits): honest and abusive keys at cost 1\n"
          "mixed (default otherwise, or with --keys): any key anywhere, varying costs\n"
-         "customers: 90 % stay in one region, 8 % roam, 2 % abuse all regions",
-         .parse = parse_workload, .to = &wishes->workload, .must = "be fitted, mixed or customers"},
+         "customers: 90 % stay in one region, 8 % roam, 2 % abuse all regions\n"
+         "moving: the same, but they leave a region that is down or cut off",
+         .parse = parse_workload, .to = &wishes->workload, .must = "be fitted, mixed, customers or moving"},
         {"workers", "N", "workers per node, 1 to 8 (default 1)", .number = &wishes->workers, .min = 1,
          .max = HR_SIM_WORKERS_MAX},
         {"layout", "NAME", "cluster.layout: spread (default) or single-owner", .parse = hr_layout_parse,
@@ -256,7 +266,8 @@ static int parse(int argc, char **argv, struct wishes *wishes)
         {"faults", "LIST",
          "inject only these kinds of faults, such as cut,crash; or none\n" HR_REGION_FAULTS_NAME
          ": cuts of one link between regions, and long clock steps\n" HR_TRANSFER_FAULTS_NAME
-         ": faults inside hand-overs, merges and copies",
+         ": faults inside hand-overs, merges and copies\n" HR_SLOW_LINKS_NAME
+         ": one link between regions takes 0.6 to 4 s each way",
          .parse = parse_faults, .to = wishes,
          .must = "be none, or faults from headroom-chaos list with commas between them"},
         {"operator", NULL, "add operator actions: those that --faults names, or else all kinds",
@@ -304,11 +315,11 @@ static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
     struct hr_rng rng = hr_random_fork(seed, 8);
     uint64_t regions = 1 + hr_rng_below(&rng, 3), nodes = 1 + hr_rng_below(&rng, 3);
     bool has_traffic = wishes->workload == FITTED || wishes->workload == RECORDED;
-    bool needs_regions = has_traffic || wishes->has_region_faults;
+    bool needs_regions = has_traffic || wishes->has_region_faults || wishes->has_slow_links;
     regions += needs_regions && regions == 1; /* global limits are shared only between regions of two nodes */
     nodes += (wishes->has_operator || wishes->has_transfer_faults || needs_regions) && nodes == 1;
     uint64_t rps = 50 + hr_rng_below(&rng, 1000);
-    uint64_t key_count = (wishes->workload == CUSTOMERS ? customers : keys)[hr_rng_below(&rng, 4)];
+    uint64_t key_count = (has_customers(wishes) ? customers : keys)[hr_rng_below(&rng, 4)];
     uint64_t flush_ns = flushes_ms[hr_rng_below(&rng, 4)] * (uint64_t)HR_NS_PER_MS;
     uint64_t route = routes[hr_rng_below(&rng, 4)];
     /* A user's verdict must not show clock errors that no fault names. */
@@ -327,7 +338,8 @@ static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
         .route_percent = (uint32_t)(wishes->route == ROUTE_DRAWN ? route : wishes->route),
         .limits = run->limits,
         .traffic = has_traffic ? &run->traffic : NULL,
-        .has_customers = wishes->workload == CUSTOMERS,
+        .has_customers = has_customers(wishes),
+        .do_customers_move = wishes->workload == MOVING,
         .has_operator = wishes->has_operator,
         .has_silent_keys = wishes->has_transfer_faults,
         .has_all_ids = wishes->has_all_ids,
@@ -366,6 +378,7 @@ static bool make_schedule(struct run *run, const struct hr_sim_options *options,
     }
     hr_problem_what(&run->problem, "no memory for a schedule");
     if (hr_schedule_draw(ret_schedule, &wish) != HR_OK || hr_transfer_actions_draw(ret_schedule, &wish) != HR_OK ||
+        (run->wishes.has_slow_links && hr_slow_links_draw(ret_schedule, &wish) != HR_OK) ||
         (run->wishes.has_transfer_faults && hr_transfer_faults_draw(ret_schedule, &wish) != HR_OK)) {
         return false;
     }

@@ -65,9 +65,10 @@ void hr_sim_print_usage(const struct hr_bill_tally *usage, FILE *out)
 
 const char *hr_sim_load_name(const struct hr_sim_options *options)
 {
-    return options->traffic != NULL ? options->traffic->about
-           : options->has_customers ? "the customer workload"
-                                    : "the mixed workload";
+    return options->traffic != NULL     ? options->traffic->about
+           : options->do_customers_move ? "the workload of moving customers"
+           : options->has_customers     ? "the customer workload"
+                                        : "the mixed workload";
 }
 
 static bool has_no_model(const struct hr_limit_comparison *comparison, const struct hr_limit *limit)

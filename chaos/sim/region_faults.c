@@ -10,6 +10,9 @@
 #define GAP_MIN_NS HR_NS_PER_S
 #define GAP_MAX_NS (120 * HR_NS_PER_S)
 
+#define SLOW_LINK_MS_MAX 4000
+#define SLOW_GAP_MIN_NS (8 * HR_NS_PER_S) /* the last packets arrive, and the detour ends */
+
 #define FIRST_START_S INT64_C(1767225600) /* 2026-01-01 */
 #define STARTS_S (INT64_C(1461) * 86400)  /* four years, so that one February has 29 days */
 #define SILENT_S 5                        /* clients are silent at a run's end, and regions form at its start */
@@ -63,6 +66,24 @@ enum hr_err hr_region_faults_draw(struct hr_schedule *schedule, const struct hr_
         fault.until = hr_min(at + hr_random_between(&rng, LASTS_MIN_NS, LASTS_MAX_NS), wish->until);
         err = hr_schedule_add(schedule, &fault);
         at += hr_random_between(&rng, GAP_MIN_NS, gap_ns);
+    }
+    return err == HR_E_TOO_MANY ? HR_OK : err;
+}
+
+enum hr_err hr_slow_links_draw(struct hr_schedule *schedule, const struct hr_schedule_wish *wish)
+{
+    hr_assert(wish->shape.regions > 1);
+    struct hr_rng rng = hr_random_fork(wish->seed, 92);
+    enum hr_err err = HR_OK;
+    hr_ns at = wish->from + hr_random_between(&rng, 0, (wish->until - wish->from) / 4);
+    while (err == HR_OK && at < wish->until) {
+        struct hr_striking fault = draw_cut(&rng, wish->shape);
+        fault.strike = HR_STRIKE_DELAY;
+        fault.number = hr_random_between(&rng, HR_SLOW_LINK_MS_MIN, SLOW_LINK_MS_MAX);
+        fault.from = at;
+        fault.until = hr_min(at + hr_random_between(&rng, LASTS_MIN_NS, LASTS_MAX_NS), wish->until);
+        err = hr_schedule_add(schedule, &fault);
+        at = fault.until + hr_random_between(&rng, SLOW_GAP_MIN_NS, 2 * SLOW_GAP_MIN_NS);
     }
     return err == HR_E_TOO_MANY ? HR_OK : err;
 }

@@ -43,6 +43,7 @@ struct hr_sim_options {
     const struct hr_limits_file *limits; /* borrowed */
     const struct hr_traffic *traffic;    /* borrowed; if not NULL, it replaces rps, keys and has_customers */
     bool has_customers;                  /* the customer workload; `keys` is the number of customers */
+    bool do_customers_move;              /* they leave a region that has failed */
     bool has_silent_keys;                /* half of the counters get requests only while the cluster is calm */
     bool has_right_clocks;               /* at the start; else they are seconds apart */
     bool has_operator;                   /* required by a schedule with operator actions; needs two nodes in a region */

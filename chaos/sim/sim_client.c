@@ -835,6 +835,20 @@ void hr_sim_ask(struct hr_sim *sim, uint32_t slot)
     }
 }
 
+/* True if the whole region is down, or is the first place of a cut. */
+static bool has_failed(const struct hr_sim *sim, uint32_t region)
+{
+    for (uint32_t i = 0; i < sim->active_count; i++) {
+        const struct hr_striking *fault = &sim->schedule->all[sim->active[i]];
+        const bool is_outage = fault->strike == HR_STRIKE_CRASH || fault->strike == HR_STRIKE_POWER_LOSS ||
+                               fault->strike == HR_STRIKE_CUT || fault->strike == HR_STRIKE_CUT_ONE_WAY;
+        if (is_outage && fault->places[0].kind == HR_SIM_PLACE_REGION && fault->places[0].index == region) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void hr_sim_arrive(struct hr_sim *sim, uint32_t region, uint32_t shape)
 {
     __builtin_prefetch(sim->universe->shapes[shape].params.at);
@@ -842,6 +856,9 @@ void hr_sim_arrive(struct hr_sim *sim, uint32_t region, uint32_t shape)
     plan_arrival(sim, region);
     if (hr_sim_is_silent(sim, &sim->universe->shapes[shape])) {
         return;
+    }
+    if (sim->options->do_customers_move && has_failed(sim, region)) {
+        region = (region + 1) % sim->options->shape.regions;
     }
     /* Clients that route and always send an id stand for Headroom's own, which also remember denials. */
     if (sim->options->has_all_ids && sim->options->route_percent > 0 &&

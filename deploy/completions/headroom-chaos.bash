@@ -34,7 +34,7 @@ _headroom_chaos() {
         return
         ;;
     --workload)
-        mapfile -t COMPREPLY < <(compgen -W 'fitted mixed customers' -- "$word")
+        mapfile -t COMPREPLY < <(compgen -W 'fitted mixed customers moving' -- "$word")
         return
         ;;
     --clocks)
@@ -44,7 +44,7 @@ _headroom_chaos() {
     --faults)
         local faults='none crash stop pause slow step-wall drift disk-slow disk-fail disk-full cut cut-one-way loss
             delay twice overtake narrow clog swizzle dead-flow dead-flow-rpc congest disk-hang reboot power-loss
-            lose-majority wipe-majority limits-missing limits-lower starve overload whole-regions transfers'
+            lose-majority wipe-majority limits-missing limits-lower starve overload whole-regions transfers slow-links'
         mapfile -t COMPREPLY < <(compgen -P "${word%"${word##*,}"}" -W "$faults" -- "${word##*,}")
         return
         ;;

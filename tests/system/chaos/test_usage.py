@@ -78,7 +78,7 @@ class Usage(unittest.TestCase):
              "(see headroom-chaos sim --help)", "sim", "--faults", "fire"),
             ("--regions must be a number from 1 to 8, or names such as eu,us,ap (see headroom-chaos sim --help)",
              "sim", "--regions", "9"),
-            ("--workload must be fitted, mixed or customers (see headroom-chaos sim --help)",
+            ("--workload must be fitted, mixed, customers or moving (see headroom-chaos sim --help)",
              "sim", "--workload", "bots"),
             ("--keys must be 50 to 100000 for the customer workload (see headroom-chaos sim --help)",
              "sim", "--workload", "customers", "--keys", "49"),
