@@ -82,6 +82,7 @@
     X(NO_RELAY, "no-relay", "no packet takes a detour around a dead link")                                   \
     X(USAGE_LOST, "usage-lost", "a handover drops unreported usage")                                         \
     X(OBSERVED_SHARES, "observed-shares", "on_partition: observed presumes as share does")                   \
+    X(OBSERVED_EARLY, "observed-early", "on_partition: observed presumes for a bucket far from its limit")   \
     X(OBSERVED_WHOLE, "observed-whole", "on_partition: observed presumes nothing")                           \
     X(PRESUMED_REAL, "presumed-real", "a denial by presumed usage is not marked")                            \
     X(RETURN_UNSETTLED, "return-unsettled", "presumed usage stays until all regions are back")               \

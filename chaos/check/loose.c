@@ -16,6 +16,8 @@
 #define DELAY_NS (200 * HR_NS_PER_MS) /* the slowest healthy link, with its jitter */
 #define SKEW_NS (15 * HR_NS_PER_S)    /* between clocks that were never stepped */
 
+#define UNPRESUMED_PERCENT 85 /* of a bucket under on_partition: observed */
+
 #define NO_LEASE ((struct hr_id128){0, 0})
 
 /* Usage is IN_TRANSIT until an urgent report must have arrived, and UNREPORTED until a periodic one must have. */
@@ -55,6 +57,7 @@ struct counter {
     uint64_t cost_max;
     uint64_t in_blocks;                 /* as of the last query */
     uint32_t used_in;                   /* a bit for each region that was asked */
+    bool was_near_limit;                /* a bucket may have been above UNPRESUMED_PERCENT in some region */
     uint64_t total;                     /* all possible usage so far */
     uint64_t heard[HR_SIM_REGIONS_MAX]; /* of a quota: certain usage that every region knows of */
     hr_ns credited_until;               /* a refund or reset may be on its way to some region */
@@ -156,7 +159,8 @@ static bool may_presume(const struct counter *counter)
 {
     enum hr_on_partition on_partition = counter->limit->on_partition;
     bool is_of_one_region = (counter->used_in & (counter->used_in - 1)) == 0;
-    return on_partition == HR_PARTITION_SHARE || (on_partition == HR_PARTITION_OBSERVED && !is_of_one_region);
+    bool is_exempt = is_of_one_region || (is_bucket(counter) && !counter->was_near_limit);
+    return on_partition == HR_PARTITION_SHARE || (on_partition == HR_PARTITION_OBSERVED && !is_exempt);
 }
 
 static uint64_t presumption(const struct hr_loose_checker *loose, const struct counter *counter)
@@ -396,7 +400,7 @@ static uint64_t refill(const struct counter *counter, hr_ns span)
 
 /* With `observed`, a side admits S / W times as much as with `share`. Its fraction F is at most what the usage that it
  * has heard from the other regions leaves. Returns the least part of a region's usage that is within its side's share,
- * whichever regions are on that side. */
+ * whichever regions are on that side. Only quotas have `heard`, so a bucket may have the whole rate on each side. */
 static uint64_t within_share(const struct hr_loose_checker *loose, const struct counter *counter, uint32_t region)
 {
     uint64_t units = counter->outage.observed[region], least = units;
@@ -568,11 +572,25 @@ static bool may_have_fallen_back(const struct hr_loose_checker *loose, const str
     return decision->degraded && (!is_presumed(decision) || loose->condition.links == HR_LOOSE_UNRELIABLE);
 }
 
+/* A request without an answer yet may have been charged twice. */
+static bool may_be_near_limit(const struct hr_loose_checker *loose, struct counter *counter)
+{
+    const struct hr_rule *rule = &counter->possible_rule;
+    const uint64_t unsure =
+        2 * counter->pending + counter->recent[UNREPORTED].held + counter->in_blocks + refill(counter, ANSWER_NS);
+    const uint64_t margin = rule->capacity - rule->capacity * UNPRESUMED_PERCENT / 100;
+    advance_possible(loose, counter);
+    return hr_model_remaining(&counter->possible, rule, slow_clock(loose->at)) < margin + unsure;
+}
+
 /* Usage of the outage that was not presumed so far may be from now on. */
-static void note_region(struct hr_loose_checker *loose, struct counter *counter, uint32_t region)
+static void note_request(struct hr_loose_checker *loose, struct counter *counter, uint32_t asked_regions)
 {
     uint64_t before = presumption(loose, counter);
-    counter->used_in |= 1U << region;
+    counter->used_in |= asked_regions;
+    if (is_bucket(counter) && counter->limit->on_partition == HR_PARTITION_OBSERVED) {
+        counter->was_near_limit |= may_be_near_limit(loose, counter);
+    }
     if (presumption(loose, counter) > before) {
         charge_possible(loose, counter, counter->outage.possible * (presumption(loose, counter) - before));
     }
@@ -660,10 +678,8 @@ enum hr_err hr_loose_checker_note(struct hr_loose_checker *loose, enum hr_loose_
         if (counter->limit == NULL) {
             continue;
         }
-        if (event == HR_LOOSE_SENT) {
-            note_region(loose, counter, query->region);
-        }
         counter->in_blocks = hr_query_in_blocks(query, index);
+        note_request(loose, counter, event == HR_LOOSE_SENT ? 1U << query->region : 0);
         if (hr_query_is_credit(query)) {
             note_credit(loose, event, query, &query->shape->touches[i], decision);
             continue;

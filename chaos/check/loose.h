@@ -10,9 +10,9 @@
  * During an outage, new usage may be unknown to other regions and may count 1 / w times, where w is the smallest share
  * of a region, unless single nodes or one whole region only stop cleanly. The exception is a clean cut that the regions
  * have noticed: with `on_partition: share` the overshoot must stop growing, and with `observed` it must stay within the
- * bound for the regions' known fractions. With `observed`, nothing may ever be presumed for a counter of one region. A
- * denial by presumed usage must be marked. After the outage, quotas and windows must again count everything that their
- * durability keeps.
+ * bound for the regions' known fractions. With `observed`, nothing may ever be presumed for a counter of one region,
+ * or for a bucket that has stayed within 85 % of its capacity. A denial by presumed usage must be marked. After the
+ * outage, quotas and windows must again count everything that their durability keeps.
  *
  * A cut that a third region can bridge is no outage once the relay works: reports only take twice the delay. Until then
  * they may be missing, but nothing may be presumed. In any other cut, a quota counts a side's usage by that side's

@@ -330,9 +330,10 @@ static void check_comparison(struct hr_run *run)
     const struct hr_comparison total = hr_comparison_total(run->central.results.all);
     if (!scenario->is_masked && run->traffic == NULL && scenario->customers.count > 0 &&
         !scenario->customers.is_strict) {
-        uint64_t denied = run->central.results.all[HR_PHASE_CALM].denied_under_85;
+        const bool is_observed = scenario->customers.is_observed;
+        uint64_t denied = is_observed ? total.denied_under_85 : run->central.results.all[HR_PHASE_CALM].denied_under_85;
         struct hr_run_check *check = add_check(run, "denied_under_85", denied == 0);
-        (void)snprintf(check->bound, sizeof(check->bound), "none before the first fault");
+        (void)snprintf(check->bound, sizeof(check->bound), "%s", is_observed ? "none" : "none before the first fault");
         (void)snprintf(check->measured, sizeof(check->measured), "%llu", (unsigned long long)denied);
     }
     check_tolerance(run, "wrongly_admitted", scenario->wrongly_admitted, total.wrongly_admitted,

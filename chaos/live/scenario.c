@@ -251,9 +251,25 @@ static bool read_cap(const struct reader *r, hr_doc_node map)
     return values[1] == 0 || hr_doc_number(r->doc, values[1], "burst", 1000000, &scenario->burst, r->problem);
 }
 
+static bool read_on_partition(const struct reader *r, hr_doc_node node)
+{
+    static const char *const names[] = {"share", "observed"};
+    static const struct hr_doc_keys words = {"on_partition", COUNT_OF(names), names};
+    uint32_t choice = 0;
+    if (r->scenario->customers.is_strict) {
+        return hr_doc_fault(r->doc, node, r->problem, "on_partition needs cap: loose");
+    }
+    if (!hr_doc_choice(r->doc, node, &words, &choice, r->problem)) {
+        return false;
+    }
+    r->scenario->customers.is_observed = choice == 1;
+    return true;
+}
+
 static bool read_customers(const struct reader *r, hr_doc_node map)
 {
-    static const char *const names[] = {"count", "rate", "burst", "cap"}, *const caps[] = {"loose", "strict"};
+    static const char *const names[] = {"count", "rate", "burst", "cap", "on_partition"}, *const caps[] = {"loose",
+                                                                                                           "strict"};
     static const struct hr_doc_keys keys = {"customers", COUNT_OF(names), names}, kinds = {"cap", COUNT_OF(caps), caps};
     struct hr_scenario_customers *customers = &r->scenario->customers;
     hr_doc_node values[COUNT_OF(names)];
@@ -274,6 +290,9 @@ static bool read_customers(const struct reader *r, hr_doc_node map)
     }
     customers->count = (uint32_t)count;
     customers->is_strict = kind == 1;
+    if (values[4] != 0 && !read_on_partition(r, values[4])) {
+        return false;
+    }
     customers->burst = customers->rate.amount;
     return values[2] == 0 || hr_doc_number(r->doc, values[2], "burst", MILLION, &customers->burst, r->problem);
 }
@@ -708,9 +727,9 @@ static void write_customer_limit(const struct hr_scenario *scenario, FILE *out)
     const struct hr_scenario_customers *customers = &scenario->customers;
     (void)fprintf(out,
                   "limits:\n  - {name: per-customer, key: [tenant], algorithm: token_bucket, rate: %s, burst: %llu,\n"
-                  "     scope: global, cap: %s}\n",
-                  customers->rate_text, (unsigned long long)customers->burst,
-                  customers->is_strict ? "strict" : "loose");
+                  "     scope: global, cap: %s%s}\n",
+                  customers->rate_text, (unsigned long long)customers->burst, customers->is_strict ? "strict" : "loose",
+                  customers->is_observed ? ", on_partition: observed" : "");
 }
 
 void hr_scenario_write_limits(const struct hr_scenario *scenario, FILE *out)

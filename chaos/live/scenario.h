@@ -109,6 +109,7 @@ struct hr_scenario_customers {
     struct hr_rate rate;
     uint64_t burst;
     bool is_strict;
+    bool is_observed; /* on_partition */
 };
 #define HR_SCENARIO_CUSTOMERS_MAX 10000000
 #define HR_SCENARIO_MASKED_CUSTOMERS_MAX 100000 /* each then has a model */

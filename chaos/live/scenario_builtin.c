@@ -143,12 +143,14 @@ static const char lossy[] = "name: lossy\n"
     "load: 300/s\n"                                                     \
     "lasts: 60s\n"
 
+#define OBSERVED "loose, on_partition: observed"
+
 static const char customers[] =
     "name: customers\n"
     "about: 10,000 customers with a loose limit each; one region is cut off, and healed\n"
-    "" CUSTOMERS("2", "loose") "faults:\n"
-                               "  - {at: 25s, for: 20s, cut: us}\n"
-                               "expect: {wrongly_admitted: 5%, wrongly_denied: 10%, answers: 99%, heals: 30s}\n";
+    "" CUSTOMERS("2", OBSERVED) "faults:\n"
+                                "  - {at: 25s, for: 20s, cut: us}\n"
+                                "expect: {wrongly_admitted: 5%, wrongly_denied: 10%, answers: 99%, heals: 30s}\n";
 
 static const char customers_strict[] =
     "name: customers-strict\n"

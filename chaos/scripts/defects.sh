@@ -22,6 +22,7 @@ table() {
     overload="--limits chaos/defects/overload.yaml --schedule chaos/defects/overload.txt"
     reserved=chaos/defects/reserved.yaml
     starved="--limits $reserved --schedule chaos/defects/starved.txt"
+    moving="--workload moving --keys 200 --limits chaos/defects/moving.yaml"
     seen=chaos/defects/observed
     loose='--loose --workload customers --keys 100 --schedule chaos/defects/handover.txt'
     observed="--workload customers --keys 100 --limits $seen.yaml --schedule $seen.txt"
@@ -114,6 +115,7 @@ usage-lost      1 2 3 100 45s $loose
 observed-shares 1 3 2 100 250s $observed
 observed-whole  1 3 2 100 250s $observed
 presumed-real   1 3 2 100 250s $observed
+observed-early  1 2 2 100 50s $moving --schedule chaos/defects/moving.txt
 no-relay        1 3 2 100 50s $across --schedule chaos/defects/link.txt
 no-clock-hold   1 3 2 100 50s $across --schedule chaos/defects/step.txt
 sides-alone     1 3 2 100 50s $across --schedule chaos/defects/split.txt

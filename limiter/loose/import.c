@@ -124,9 +124,10 @@ static uint64_t replace_presumed(const struct hr_usage_counter *counter, uint64_
 
 static void book_refund(struct hr_usage_counter *counter, uint64_t units, const struct hr_usage_origin *origin)
 {
+    const struct hr_usage_refund refund = {units, counter->level};
     hr_usage_unbook(counter, hr_defect(REFUND_LOCAL) ? 0 : units);
     if (is_same_side(counter, origin)) {
-        hr_usage_unpresume(counter, hr_usage_presumption(counter, hr_usage_net(counter), units));
+        hr_usage_unpresume(counter, refund);
     }
 }
 

@@ -6,6 +6,9 @@
 /* A silence is noticed within this time, so a period that ended no longer ago may be the last with reports. */
 #define NOTICED_NS (6 * HR_NS_PER_S)
 
+/* Under `observed`, a bucket presumes nothing up to this part of its capacity. */
+#define UNPRESUMED_PERCENT 85
+
 static uint64_t scale(uint64_t units, uint64_t part, uint64_t whole)
 {
     return whole == 0 ? 0 : hr_u128_saturate(hr_u128_div(hr_u128_mul(units, part), whole), UINT64_MAX);
@@ -153,6 +156,15 @@ static struct ratio ratio_of(const struct hr_usage_counter *counter)
     return is_less ? by_usage : by_weight;
 }
 
+/* Earlier usage cannot foresee that a customer moves to this side. One who keeps to the rate stays at a low level.
+ * `level` includes presumed units. */
+static bool is_exempt(const struct hr_usage_counter *counter, uint64_t level)
+{
+    const struct hr_rule *rule = &counter->version->rule;
+    return counter->record->on_partition == HR_PARTITION_OBSERVED && hr_algorithm_is_bucket(rule->algorithm) &&
+           level <= scale(rule->capacity, UNPRESUMED_PERCENT, 100) && !hr_defect(OBSERVED_EARLY);
+}
+
 /* --- booking --- */
 
 /* The difference of two rounded products, so that fractions add up over many requests. */
@@ -194,7 +206,7 @@ static void add_basis(const struct hr_usage_counter *counter, uint32_t regions, 
 
 void hr_usage_presume(struct hr_usage_counter *counter, uint64_t units)
 {
-    if (counter->pool->side.silent_weight > 0 && ratio_of(counter).silent > 0) {
+    if (counter->pool->side.silent_weight > 0 && ratio_of(counter).silent > 0 && !is_exempt(counter, counter->level)) {
         add_basis(counter, counter->pool->side.silent, units);
         book_presumed(counter, hr_usage_presumption(counter, hr_usage_excess(hr_usage_net(counter), units), units));
     }
@@ -222,9 +234,13 @@ uint64_t hr_usage_replace_presumed(const struct hr_usage_counter *counter, uint3
 
 /* --- giving back --- */
 
-void hr_usage_unpresume(struct hr_usage_counter *counter, uint64_t units)
+void hr_usage_unpresume(struct hr_usage_counter *counter, struct hr_usage_refund refund)
 {
-    units = hr_min(units, counter->record->presumed);
+    if (is_exempt(counter, refund.level)) {
+        return;
+    }
+    uint64_t units =
+        hr_min(hr_usage_presumption(counter, hr_usage_net(counter), refund.units), counter->record->presumed);
     if (units > 0) {
         shrink(counter, counter->record->presumed - units);
         hr_usage_unbook(counter, units);
@@ -306,9 +322,10 @@ static void unbook_presumed(struct hr_usage_counter *counter)
 static void presume_anew(struct hr_usage_counter *counter, uint64_t basis)
 {
     uint64_t before = counter->record->presumed;
+    const bool may_grow = !is_exempt(counter, counter->level);
     unbook_presumed(counter);
     uint64_t units = hr_usage_presumption(counter, 0, (basis + HR_USAGE_BASIS_UNIT / 2) / HR_USAGE_BASIS_UNIT);
-    units = hr_min(units, hr_max(before, hr_usage_presumption(counter, 0, counter->level)));
+    units = hr_min(units, may_grow ? hr_max(before, hr_usage_presumption(counter, 0, counter->level)) : before);
     units = hr_min(units, hr_usage_excess(counter->version->rule.capacity, counter->level));
     if (units > 0 && !hr_usage_is_log(counter->version->rule.algorithm)) {
         book_presumed(counter, units);

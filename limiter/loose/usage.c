@@ -267,8 +267,9 @@ bool hr_usage_is_refunding(const struct hr_usage *record, const struct hr_versio
 
 /* Units that have not been reported yet need no report of their refund. They are subtracted from the total instead,
  * except in a quota: its standby may have that total, and merges by maximum. */
-static void add_refunded(struct hr_usage_counter *counter, uint64_t units)
+static void add_refunded(struct hr_usage_counter *counter, struct hr_usage_refund refund)
 {
+    const uint64_t units = refund.units;
     struct hr_usage *record = counter->record;
     begin_generation(counter);
     struct hr_usage_totals totals = own_totals(counter, units);
@@ -279,7 +280,7 @@ static void add_refunded(struct hr_usage_counter *counter, uint64_t units)
     totals.spent -= subtracted;
     totals.refunded = hr_min(totals.refunded + units - subtracted, HR_COST_MAX);
     hr_usage_set_totals(record, counter->pool->regions.self, totals);
-    hr_usage_unpresume(counter, hr_usage_presumption(counter, hr_usage_net(counter), units));
+    hr_usage_unpresume(counter, refund);
     if (units > cancelled) {
         hr_usage_report_refund(counter, hr_usage_other_regions(counter->pool), units - cancelled);
     }
@@ -290,7 +291,7 @@ void hr_usage_note_refund(struct hr_cell *cell, const struct hr_version *version
 {
     if (has_totals(cell, version, context)) {
         struct hr_usage_counter counter = hr_usage_open(cell, version, context);
-        add_refunded(&counter, hr_min(cost, hr_usage_excess(counter.level, counter.record->presumed)));
+        add_refunded(&counter, (struct hr_usage_refund){hr_min(cost, hr_usage_known(&counter)), counter.level});
         counter.record->presumed = hr_min(counter.record->presumed, hr_usage_excess(counter.level, cost));
     }
 }
@@ -315,7 +316,7 @@ void hr_usage_note_undo(struct hr_cell *cell, const struct hr_version *version, 
         if (counter.kind == HR_USAGE_PERIODIC && counter.level == 0) { /* a refund may have taken some of the units */
             cost = hr_min(cost, hr_usage_net(&counter));
         }
-        add_refunded(&counter, cost);
+        add_refunded(&counter, (struct hr_usage_refund){cost, counter.level + cost});
     }
 }
 

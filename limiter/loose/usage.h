@@ -164,9 +164,16 @@ bool hr_usage_keeps_parts(const struct hr_usage_pool *pool, uint32_t index, cons
 /* What the silent regions are presumed to spend while this side's net usage grows from `from` by `units`. */
 uint64_t hr_usage_presumption(const struct hr_usage_counter *counter, uint64_t from, uint64_t units);
 
-/* Books that presumption for units that were just added to the totals; or returns presumed units. */
+/* Books that presumption for units that were just added to the totals and the level. */
 void hr_usage_presume(struct hr_usage_counter *counter, uint64_t units);
-void hr_usage_unpresume(struct hr_usage_counter *counter, uint64_t units);
+
+struct hr_usage_refund {
+    uint64_t units;
+    uint64_t level; /* of the counter, with those units still in it */
+};
+
+/* Returns the presumption for units that were just taken from the totals, as if they were the last to be spent. */
+void hr_usage_unpresume(struct hr_usage_counter *counter, struct hr_usage_refund refund);
 
 /* Call after units were moved to an earlier time, without the presumed units that they caused. */
 void hr_usage_note_backdated(const struct hr_cell *cell, const struct hr_context *context);

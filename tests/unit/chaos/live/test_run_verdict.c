@@ -113,6 +113,9 @@ static void wrong_decisions_are_tolerated_up_to_the_expected_part(void **state)
     assert_true(judge("wrongly_admitted")->is_held);
     assert_true(judge("wrongly_denied")->is_held);
     assert_true(judge("denied_under_85")->is_held);
+    run.scenario.customers.is_observed = true;
+    assert_false(judge("denied_under_85")->is_held);
+    run.scenario.customers.is_observed = false;
     comparison[HR_PHASE_CALM] =
         (struct hr_comparison){.wrongly_admitted = 1, .wrongly_denied = 1, .denied_under_85 = 1};
     assert_false(judge("wrongly_admitted")->is_held);

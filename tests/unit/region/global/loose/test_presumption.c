@@ -41,6 +41,20 @@ static bool is_presumed(uint32_t r)
     return hr_decision_is_presumed(&world.regions[r].decision);
 }
 
+/* What a side admits of a bucket at this level before it presumes. */
+static uint64_t undivided(uint64_t level)
+{
+    const struct hr_rule *rule = &world.limit.rule;
+    const bool is_exempt = world.limit.on_partition == HR_PARTITION_OBSERVED && hr_algorithm_is_bucket(rule->algorithm);
+    return is_exempt ? rule->capacity * 85 / 100 - level : 0;
+}
+
+/* What it admits in all, if its share is so many twelfths. */
+static uint64_t admissible(uint64_t level, uint64_t twelfths)
+{
+    return undivided(level) + ((world.limit.rule.capacity - level - undivided(level)) * twelfths + 11) / 12;
+}
+
 static void observed_gives_a_customer_of_one_region_all_that_is_left(void **state)
 {
     (void)state;
@@ -50,9 +64,8 @@ static void observed_gives_a_customer_of_one_region_all_that_is_left(void **stat
         spend_before_the_cut(before, 0, 0);
         assert_int_equal(take(A, 200), 120 - before);
         assert_false(is_presumed(A));
-        assert_int_equal(take(B, 200), before == 0               ? 120
-                                       : i / 2 == HR_CONCURRENCY ? 80
-                                                                 : 60); /* a new key is whole on each side */
+        /* A new key is whole on each side. */
+        assert_int_equal(take(B, 200), before == 0 ? 120 : i / 2 == HR_CONCURRENCY ? 80 : admissible(30, 8));
         heal();
         assert_remaining(0);
         finish();
@@ -65,8 +78,8 @@ static void observed_holds_a_customer_of_all_regions_to_the_limit(void **state)
     for (int algorithm = 0; algorithm < ALGORITHM_COUNT; algorithm++) {
         start_with(slow(algorithm, 120), HR_PARTITION_OBSERVED);
         spend_before_the_cut(10, 10, 10);
-        assert_in_range(take(A, 200), 30, algorithm == HR_CONCURRENCY ? 31 : 30);
-        assert_in_range(take(B, 200), 60, algorithm == HR_CONCURRENCY ? 61 : 60);
+        assert_in_range(take(A, 200), admissible(30, 4), admissible(30, 4) + (algorithm == HR_CONCURRENCY));
+        assert_in_range(take(B, 200), admissible(30, 8), admissible(30, 8) + (algorithm == HR_CONCURRENCY));
         finish();
     }
 }
@@ -79,8 +92,8 @@ static void observed_keeps_the_fraction_from_before_the_cut_even_at_a_new_owner(
         spend_before_the_cut(30, 10, 0);
         assert_int_equal(take(A, 60), 60);
         hand_over_a();
-        assert_int_equal(take(A, 200), 160 * 3 / 4 - 60);
-        assert_int_equal(take(B, 200), 160 * 2 / 3 + 1); /* its weight is more than its fraction */
+        assert_int_equal(take(A, 200), undivided(40) + (160 - undivided(40)) * 3 / 4 - 60);
+        assert_int_equal(take(B, 200), admissible(40, 8)); /* its weight is more than its fraction */
         finish();
     }
 }
@@ -100,6 +113,9 @@ static void observed_holds_the_rate_of_short_periods_through_a_long_cut(void **s
         cut();
         (void)offer(5, 2);
         run_ms(3000);
+        if (hr_algorithm_is_bucket((enum hr_algorithm)algorithm)) {
+            (void)offer(5, 8); /* A is offered 20 a second too many, so it reaches 85 % after this time */
+        }
         assert_in_range(offer(5, 20), 3300, 4200); /* the limit is 3,600; `whole` admits twice that */
         finish();
     }
@@ -111,14 +127,15 @@ static void a_denial_by_presumed_usage_is_marked_and_waits_seconds(void **state)
     for (int i = 0; i < 2 * ALGORITHM_COUNT; i++) {
         start_with(slow(i / 2, 120), i % 2 == 0 ? HR_PARTITION_SHARE : HR_PARTITION_OBSERVED);
         spend_before_the_cut(10, 10, 10);
-        assert_in_range(take(A, 40), 30, 31);
-        for (uint64_t cost = 1; cost <= 59; cost += 58) {
+        const uint64_t admitted = admissible(30, 4), left = 90 - admitted;
+        assert_in_range(take(A, admitted + 10), admitted, admitted + 1);
+        for (uint64_t cost = 1; cost < left; cost += left - 2) {
             assert_false(fixture_peek(&world.regions[A], ANN, cost));
             assert_true(is_presumed(A));
             assert_int_equal(world.regions[A].decision.retry_after_ms, 2000);
             assert_int_equal(world.regions[A].decision.rows[0].reset_after_ms, 2000);
         }
-        assert_false(fixture_take(&world.regions[A], ANN, 61)); /* known usage alone denies this */
+        assert_false(fixture_take(&world.regions[A], ANN, left + 1)); /* known usage alone denies this */
         assert_false(is_presumed(A));
         assert_true(world.regions[A].decision.retry_after_ms > 2000);
         finish();
@@ -318,6 +335,64 @@ static void a_late_charge_in_a_cut_makes_no_real_unit_expire_early(void **state)
     finish();
 }
 
+static uint64_t left_in(uint32_t r)
+{
+    return fixture_remaining(&world.regions[r], ANN, "l");
+}
+
+static void observed_serves_a_customer_who_moves_and_divides_a_greedy_one(void **state)
+{
+    (void)state;
+    start_with(bucket(HR_TOKEN_BUCKET, 1, SECONDS(1), 20), HR_PARTITION_OBSERVED);
+    spend_before_the_cut(0, 15, 0);
+    for (int i = 0; i < 60; i++) {
+        assert_int_equal(take(A, 1), 1);
+        run_ms(1250);
+    }
+
+    uint64_t admitted = 0;
+    (void)take(A, 20);
+    for (int second = 0; second < 60; second++) {
+        run_ms(1000);
+        admitted += take(A, 2);
+    }
+    assert_in_range(admitted, 19, 21);
+    finish();
+}
+
+static void a_refund_returns_presumed_units_only_near_the_limit(void **state)
+{
+    (void)state;
+    start_with(bucket(HR_TOKEN_BUCKET, 1, SECONDS(1), 100), HR_PARTITION_OBSERVED);
+    spend_before_the_cut(0, 50, 0);
+    (void)take(A, left_in(A) - 15 + 4); /* the last four count three times */
+    assert_int_equal(left_in(A), 3);
+    assert_true(refund(A, 1));
+    assert_int_equal(left_in(A), 6);
+
+    run_ms(30000); /* six presumed units remain */
+    assert_int_equal(take(A, 2), 2);
+    assert_true(refund(A, 2));
+    assert_int_equal(left_in(A), 36);
+    finish();
+}
+
+static void a_returning_region_adds_no_presumption_far_from_the_limit(void **state)
+{
+    (void)state;
+    start_with(bucket(HR_TOKEN_BUCKET, 1, SECONDS(1), 100), HR_PARTITION_OBSERVED);
+    spend_before_the_cut(0, 0, 50);
+    world.is_c_down = true;
+    set_side(B, 1 << B);
+    (void)take(A, 100);
+    run_ms(70000);
+    assert_int_equal(take(B, 30), 30);
+    const uint64_t before = left_in(A);
+    b_returns_to_a();
+    assert_in_range(left_in(A), before - 20, before - 19); /* ten of the 30 were presumed */
+    finish();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -334,6 +409,9 @@ int main(void)
         cmocka_unit_test(a_returning_owner_brings_no_presumed_usage_back),
         cmocka_unit_test(a_late_charge_in_a_cut_gives_back_no_real_unit),
         cmocka_unit_test(a_late_charge_in_a_cut_makes_no_real_unit_expire_early),
+        cmocka_unit_test(observed_serves_a_customer_who_moves_and_divides_a_greedy_one),
+        cmocka_unit_test(a_refund_returns_presumed_units_only_near_the_limit),
+        cmocka_unit_test(a_returning_region_adds_no_presumption_far_from_the_limit),
     };
     choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);
