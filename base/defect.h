@@ -80,6 +80,7 @@
     X(USAGE_TWICE, "usage-twice", "a loose cap books another region's usage twice")                          \
     X(USAGE_ECHOED, "usage-echoed", "a region reports imported usage as its own")                            \
     X(NO_RELAY, "no-relay", "no packet takes a detour around a dead link")                                   \
+    X(SLOW_LINK_USED, "slow-link-used", "no packet takes a detour around a slow link")                       \
     X(USAGE_LOST, "usage-lost", "a handover drops unreported usage")                                         \
     X(OBSERVED_SHARES, "observed-shares", "on_partition: observed presumes as share does")                   \
     X(OBSERVED_EARLY, "observed-early", "on_partition: observed presumes for a bucket far from its limit")   \

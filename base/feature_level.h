@@ -50,6 +50,7 @@ enum {
     HR_LEVEL_CUSTODY = 7, /* the node gives no receipts, and drops what it has handed over without one */
 
     HR_LEVEL_FILE_VERSION = 7, /* a node that returns does not compare its limits file with the node's */
+    HR_LEVEL_TIMED_PROBES = 7, /* the node returns no probe's time, so a slow link to it gets no detour */
 };
 
 #endif

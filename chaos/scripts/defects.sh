@@ -116,6 +116,7 @@ observed-shares 1 3 2 100 250s $observed
 observed-whole  1 3 2 100 250s $observed
 presumed-real   1 3 2 100 250s $observed
 observed-early  1 2 2 100 50s $moving --schedule chaos/defects/moving.txt
+slow-link-used  1 3 2 100 50s $across --schedule chaos/defects/slow-link.txt
 no-relay        1 3 2 100 50s $across --schedule chaos/defects/link.txt
 no-clock-hold   1 3 2 100 50s $across --schedule chaos/defects/step.txt
 sides-alone     1 3 2 100 50s $across --schedule chaos/defects/split.txt

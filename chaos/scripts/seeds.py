@@ -89,6 +89,12 @@ MODES = (
          more="--keys 100000"),
     Mode("levels", ("--quotas",), regions=(1, 1, 2), nodes=(2, 3, 3), rps=(50, 100), seconds=(50, 60),
          faults=("downgrade", "downgrade,transfers"), more="--keys 1000"),
+    Mode("slow-links", samples("across", "across", "loose-small"), regions=(3, 3, 4), nodes=(2, 2, 3),
+         rps=(50, 100), seconds=(60, 90), faults=("slow-links", "slow-links", "slow-links,whole-regions,crash"),
+         more="--keys 100"),
+    Mode("moving", ("--loose", *samples("moving", "moving")), regions=(2, 2, 3), nodes=(2, 3), rps=(100, 200),
+         seconds=(60, 90), faults=("whole-regions", "whole-regions,power-loss", "all"), workload="moving",
+         more="--keys 200"),
 )
 
 

@@ -742,3 +742,9 @@ for name in link step; do
     sim --seed 1 --regions 3 --nodes 2 --lasts 50s --keys 100 --limits chaos/defects/across.yaml \
         --schedule "chaos/defects/$name.txt"
 done
+
+# A slow link, and customers who leave a region that is cut off.
+sim --seed 1 --regions 3 --nodes 2 --lasts 50s --keys 100 --limits chaos/defects/across.yaml \
+    --schedule chaos/defects/slow-link.txt
+sim --seed 1 --regions 2 --nodes 2 --lasts 50s --keys 200 --workload moving --limits chaos/defects/moving.yaml \
+    --schedule chaos/defects/moving.txt

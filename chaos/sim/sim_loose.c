@@ -1,6 +1,7 @@
 /* Tells the checker of loose caps what the faults have done to the cluster. */
 #include <string.h>
 
+#include "chaos/sim/region_faults.h"
 #include "chaos/sim/sim_state.h"
 #include "region/global/loose/peers.h"
 
@@ -35,9 +36,16 @@ static bool holds_up_reports(enum hr_sim_fault_kind strike)
            strike != HR_STRIKE_SLOW && !hr_strike_is_procedure(strike);
 }
 
-static bool is_cut_between_regions(const struct hr_striking *fault)
+/* An operator may take the third region away, or run a release that has no detour for such a link. */
+static bool is_slow_link(const struct hr_sim *sim, const struct hr_striking *fault)
 {
-    return (fault->strike == HR_STRIKE_CUT || fault->strike == HR_STRIKE_CUT_ONE_WAY) &&
+    return fault->strike == HR_STRIKE_DELAY && fault->number >= HR_SLOW_LINK_MS_MIN &&
+           sim->options->shape.regions > 2 && sim->ops == NULL;
+}
+
+static bool is_cut_between_regions(const struct hr_sim *sim, const struct hr_striking *fault)
+{
+    return (fault->strike == HR_STRIKE_CUT || fault->strike == HR_STRIKE_CUT_ONE_WAY || is_slow_link(sim, fault)) &&
            fault->places[0].kind == HR_SIM_PLACE_REGION && fault->places[1].kind == HR_SIM_PLACE_REGION &&
            fault->places[0].index != fault->places[1].index;
 }
@@ -67,19 +75,22 @@ static void watch_faults(struct hr_sim *sim)
     struct hr_sim_loose *loose = &sim->loose;
     uint8_t cut[HR_SIM_REGIONS_MAX] = {0};
     uint32_t cuts = 0;
+    bool has_slow_link = false;
     for (uint32_t i = 0; i < sim->active_count; i++) {
         const struct hr_striking *fault = &sim->schedule->all[sim->active[i]];
-        if (is_cut_between_regions(fault)) {
+        if (is_cut_between_regions(sim, fault)) {
             const uint32_t from = fault->places[0].index, to = fault->places[1].index;
             cut[from] |= (uint8_t)(1U << to);
-            cut[to] |= (uint8_t)(fault->strike == HR_STRIKE_CUT ? 1U << from : 0);
+            cut[to] |= (uint8_t)(fault->strike != HR_STRIKE_CUT_ONE_WAY ? 1U << from : 0);
             cuts++;
+            has_slow_link |= is_slow_link(sim, fault);
         } else if (holds_up_reports(fault->strike)) {
             loose->disturbed_at = sim->at;
         }
     }
 
-    if (loose->contacts.is_uncertain || (cuts < loose->cuts && !is_bridged(sim))) {
+    /* Beside another cut, a slow link may have no detour, and is then neither up nor down. */
+    if (loose->contacts.is_uncertain || (has_slow_link && cuts > 1) || (cuts < loose->cuts && !is_bridged(sim))) {
         loose->disturbed_at = sim->at;
     }
     if (loose->contacts.has_relay && sim->at > loose->cut_at) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/defect.h"
+#include "base/feature_level.h"
 #include "base/le.h"
 #include "base/rng.h"
 #include "gossip/message/protocol_level.h"
@@ -17,7 +18,9 @@
 
 /* The packets from a member to this node. */
 struct inbound {
-    hr_ns heard_at;     /* directly */
+    hr_ns heard_at;     /* directly, and in time */
+    bool is_late;       /* the latest round trip was too long */
+    hr_ns slow_until;   /* renewed by each late answer to a direct probe */
     bool is_awaited;    /* this node has written to the member since then */
     bool is_busy;       /* about global caps */
     uint8_t probes;     /* sent since then; it counts to 2 */
@@ -51,6 +54,7 @@ struct message {
     enum hr_detour_content content;
     uint32_t third; /* a member index, or HR_MEMBER_NONE */
     struct hr_span packet;
+    hr_ns stamp; /* 0: none */
 };
 
 struct hr_detours *hr_detours_init(const struct hr_members *members, struct hr_outbox *outbox, uint64_t rng_seed,
@@ -79,7 +83,18 @@ static bool takes_part(const struct hr_detours *detours, uint32_t member)
            hr_member_understands(&detours->members->all[member], HR_PEER_MESSAGE_DETOUR);
 }
 
-/* True if a direct probe has gone unanswered. */
+static bool returns_stamps(const struct hr_detours *detours, uint32_t member)
+{
+    return hr_member_level(&detours->members->all[member]) >= HR_LEVEL_TIMED_PROBES;
+}
+
+/* True if the link works in both directions, but too slowly. */
+static bool is_slow(const struct inbound *inbound, hr_ns now)
+{
+    return now < inbound->slow_until;
+}
+
+/* True if a direct probe has had no answer in time. */
 static bool is_unheard(const struct inbound *inbound)
 {
     return inbound->probes > 1;
@@ -127,6 +142,9 @@ static void send(struct hr_detours *detours, uint32_t to, struct message message
     hr_le_write_u8(&out, (uint8_t)message.content);
     hr_le_write_u64(&out, message.third == HR_MEMBER_NONE ? 0 : all[message.third].id);
     hr_le_write_bytes(&out, message.packet.at, message.packet.bytes);
+    if (message.stamp != 0) {
+        hr_le_write_i64(&out, message.stamp);
+    }
     hr_assert(!out.failed);
 
     hr_outbox_send(detours->outbox, HR_PEER_MESSAGE_DETOUR, all[to].id,
@@ -144,7 +162,8 @@ void hr_detours_sent(struct hr_detours *detours, uint32_t member, struct hr_span
     detours->inbound[member].is_awaited = true;
     detours->inbound[member].is_busy |= kind == HR_PEER_MESSAGE_USAGE || kind == HR_PEER_MESSAGE_CAPS;
     if (now < outbound->copy_until && packet.bytes <= HR_ENVELOPE_BYTES + HR_DETOUR_BODY_BYTES_MAX) {
-        send(detours, outbound->relay, (struct message){HR_DETOUR_TO_RELAY, HR_DETOUR_PACKET, member, packet});
+        send(detours, outbound->relay,
+             (struct message){HR_DETOUR_TO_RELAY, HR_DETOUR_PACKET, member, .packet = packet});
         detours->counts.copied++;
     }
 }
@@ -155,6 +174,21 @@ struct relays {
     uint32_t count;
     uint32_t members[RELAYS_MAX];
 };
+
+struct route {
+    uint32_t member, relay;
+};
+
+/* A slow relay is better than a dead link, but not than a slow one. Both may share a congested uplink. */
+static bool is_no_faster(const struct hr_detours *detours, struct route route, hr_ns now)
+{
+    return is_slow(&detours->inbound[route.member], now) && detours->inbound[route.relay].is_late;
+}
+
+static bool is_reachable(const struct inbound *inbound, hr_ns now)
+{
+    return !is_unheard(inbound) || is_slow(inbound, now);
+}
 
 static bool has_region_of(const struct hr_detours *detours, const struct relays *relays, uint32_t member)
 {
@@ -167,14 +201,15 @@ static bool has_region_of(const struct hr_detours *detours, const struct relays 
 }
 
 /* Draws a live node that this one hears from each region, apart from its own and that of `member`. */
-static struct relays draw_relays(struct hr_detours *detours, uint32_t member)
+static struct relays draw_relays(struct hr_detours *detours, uint32_t member, hr_ns now)
 {
     const struct hr_members *members = detours->members;
     const uint32_t first = (uint32_t)hr_rng_below(&detours->rng, members->count);
     struct relays relays = {0};
     for (uint32_t i = 0; i < members->count && relays.count < RELAYS_MAX; i++) {
         const uint32_t relay = (first + i) % members->count;
-        if (hr_member_is_live(&members->all[relay]) && !is_unheard(&detours->inbound[relay]) &&
+        if (hr_member_is_live(&members->all[relay]) && is_reachable(&detours->inbound[relay], now) &&
+            !is_no_faster(detours, (struct route){.member = member, .relay = relay}, now) &&
             takes_part(detours, relay) && !share_region(detours, relay, member) &&
             !has_region_of(detours, &relays, relay)) {
             relays.members[relays.count++] = relay;
@@ -194,14 +229,17 @@ static void probe(struct hr_detours *detours, uint32_t member, hr_ns now)
     }
 
     struct relays relays = {0};
-    if (now < inbound->relay_until) {
+    if (now < inbound->relay_until &&
+        !is_no_faster(detours, (struct route){.member = member, .relay = inbound->relay}, now)) {
         relays = (struct relays){1, {inbound->relay}};
     } else if (is_unheard(inbound)) {
-        relays = draw_relays(detours, member);
+        relays = draw_relays(detours, member, now);
     }
 
     const uint32_t named = relays.count > 0 ? relays.members[0] : HR_MEMBER_NONE;
-    send(detours, member, (struct message){.hop = HR_DETOUR_DIRECT, .content = content, .third = named});
+    const hr_ns stamp = returns_stamps(detours, member) ? now : 0;
+    send(detours, member,
+         (struct message){.hop = HR_DETOUR_DIRECT, .content = content, .third = named, .stamp = stamp});
     for (uint32_t i = 0; i < relays.count; i++) {
         send(detours, relays.members[i],
              (struct message){.hop = HR_DETOUR_TO_RELAY, .content = content, .third = member});
@@ -250,10 +288,17 @@ void hr_detours_tick(struct hr_detours *detours, hr_ns now)
 
 /* --- receiving --- */
 
+void hr_detours_note_round_trip(struct hr_detours *detours, uint32_t member, hr_ns round_trip_ns)
+{
+    detours->inbound[member].is_late =
+        round_trip_ns > HR_DETOUR_ROUND_TRIP_NS_MAX && returns_stamps(detours, member) && !hr_defect(SLOW_LINK_USED);
+}
+
 /* The envelope lets some packets of a member's earlier boots pass, however often they are replayed. */
 void hr_detours_heard(struct hr_detours *detours, uint32_t member, const struct hr_opened *message, hr_ns now)
 {
-    if (message->from_boot >= hr_generation_of(detours->members->all[member].incarnation)) {
+    if (!detours->inbound[member].is_late &&
+        message->from_boot >= hr_generation_of(detours->members->all[member].incarnation)) {
         detours->inbound[member] = (struct inbound){.heard_at = now};
     }
 }
@@ -276,32 +321,38 @@ static bool read_message(const struct hr_detours *detours, uint32_t from, struct
         return false;
     }
 
+    const bool has_stamp = hop == HR_DETOUR_DIRECT && !hr_le_is_at_end(&in);
+    const hr_ns stamp = has_stamp ? hr_le_read_i64(&in) : 0;
+    if (in.failed || (has_stamp && stamp <= 0)) {
+        return false;
+    }
+
     const struct hr_span packet = hr_le_read_bytes(&in, in.bytes - in.used);
     const uint32_t receiver = hop == HR_DETOUR_TO_RELAY ? third : detours->members->self;
     if (content == HR_DETOUR_PACKET ? hop == HR_DETOUR_DIRECT || !may_carry(detours, packet, receiver)
                                     : packet.bytes > 0) {
         return false;
     }
-    *ret_message = (struct message){hop, content, has_third ? third : HR_MEMBER_NONE, packet};
+    *ret_message = (struct message){hop, content, has_third ? third : HR_MEMBER_NONE, packet, stamp};
     return true;
 }
 
 /* The answer to a probe could not return through a relay that does not hear the receiver. */
-static void forward(struct hr_detours *detours, uint32_t sender, const struct message *message)
+static void forward(struct hr_detours *detours, uint32_t sender, const struct message *message, hr_ns now)
 {
-    if (is_probe(message->content) && is_unheard(&detours->inbound[message->third])) {
+    if (is_probe(message->content) && !is_reachable(&detours->inbound[message->third], now)) {
         return;
     }
-    send(detours, message->third, (struct message){HR_DETOUR_FROM_RELAY, message->content, sender, message->packet});
+    send(detours, message->third,
+         (struct message){HR_DETOUR_FROM_RELAY, message->content, sender, .packet = message->packet});
     detours->counts.forwarded += message->content == HR_DETOUR_PACKET;
 }
 
-struct route {
-    uint32_t member, relay;
-};
-
 static void begin_copying(struct hr_detours *detours, struct route route, enum hr_detour_content content, hr_ns now)
 {
+    if (is_no_faster(detours, route, now)) {
+        return;
+    }
     detours->outbound[route.member] = (struct outbound){
         .relay = route.relay, .copy_until = now + HR_DETOUR_COPY_NS, .is_down = content == HR_DETOUR_PROBE_LINK_DOWN};
     send(detours, route.relay,
@@ -328,9 +379,21 @@ static void note_detour(struct hr_detours *detours, struct route route, hr_ns no
 static void answer_direct_probe(struct hr_detours *detours, uint32_t member, const struct message *message, hr_ns now)
 {
     send(detours, member,
-         (struct message){.hop = HR_DETOUR_DIRECT, .content = HR_DETOUR_ANSWER, .third = HR_MEMBER_NONE});
+         (struct message){
+             .hop = HR_DETOUR_DIRECT, .content = HR_DETOUR_ANSWER, .third = HR_MEMBER_NONE, .stamp = message->stamp});
     if (message->third != HR_MEMBER_NONE) {
         begin_copying(detours, (struct route){.member = member, .relay = message->third}, message->content, now);
+    }
+}
+
+static void note_direct_answer(struct hr_detours *detours, uint32_t member, const struct message *message, hr_ns now)
+{
+    struct inbound *inbound = &detours->inbound[member];
+    hr_detours_note_round_trip(detours, member, message->stamp == 0 ? 0 : now - message->stamp);
+    if (inbound->is_late) {
+        inbound->slow_until = now + HR_DETOUR_COPY_NS;
+    } else {
+        *inbound = (struct inbound){.heard_at = now};
     }
 }
 
@@ -346,10 +409,12 @@ struct hr_span hr_detours_receive(struct hr_detours *detours, uint32_t member, s
     case HR_DETOUR_DIRECT:
         if (is_probe(message.content)) {
             answer_direct_probe(detours, member, &message, now);
+        } else {
+            note_direct_answer(detours, member, &message, now);
         }
         break;
     case HR_DETOUR_TO_RELAY:
-        forward(detours, member, &message);
+        forward(detours, member, &message, now);
         break;
     case HR_DETOUR_FROM_RELAY:
         if (is_probe(message.content)) {
@@ -379,6 +444,7 @@ struct hr_dead_links hr_detours_dead_links(const struct hr_detours *detours, str
         }
         if (is_inbound_down(inbound, now)) {
             links.is_inbound_down = true;
+            links.is_slow |= is_slow(inbound, now);
             links.relay = inbound->relay;
         }
     }

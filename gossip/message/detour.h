@@ -1,10 +1,14 @@
-/* Detour: routes the packets between two regions through a node of a third, the relay, while their own link is dead.
+/* Detour: routes the packets between two regions through a node of a third, the relay, while their own link is dead
+ * or slow.
  *
  * The receiver decides, since only it can tell that packets are lost. A node that has written to a member of another
  * region and hears nothing from it sends a probe, which the member answers. If the answer stays out, it repeats the
  * probe through one relay in each third region, and keeps the relay that answers first. A probe through a relay means
  * "I do not hear you": for HR_DETOUR_COPY_NS the member then sends a copy of each packet through that relay. The
  * packets still go directly too, and the first that arrives directly ends the probes.
+ *
+ * A link is slow while its latest round trip exceeds HR_DETOUR_ROUND_TRIP_NS_MAX. Its packets are then used, but count
+ * as silence. Round trips come from the answers to direct probes, and from other messages that arrive directly.
  *
  * A copy stays sealed for its receiver, whose replay window drops whichever of the two arrives second. The messages of
  * this module are sealed for each hop, so a probe can be neither forged nor replayed. They are never copied, so no
@@ -16,7 +20,8 @@
  *      1  content  u8   enum hr_detour_content
  *      2  third    u64  the member that is not on this hop. DIRECT: the relay that a probe asks for, or 0.
  *                       TO_RELAY: the receiver. FROM_RELAY: the sender.
- *     10  the sealed packet, for HR_DETOUR_PACKET only
+ *     10  the sealed packet, for HR_DETOUR_PACKET only; or
+ *     10  stamp    i64  optional, DIRECT only, from HR_LEVEL_TIMED_PROBES on: the prober's steady clock, above 0
  *
  * Thread: the first worker's. Pure. Memory: handed in, zero-filled. Time: supplied, the steady clock. */
 #ifndef HR_GOSSIP_MESSAGE_DETOUR_H
@@ -47,6 +52,9 @@ enum hr_detour_content {
 #define HR_DETOUR_PROBE_NS (400 * HR_NS_PER_MS)
 #define HR_DETOUR_COPY_NS (2 * HR_NS_PER_S)
 
+/* Loose caps need a round trip, and a heartbeat's interval at each end, to fit into HR_LOOSE_SILENCE_NS. */
+#define HR_DETOUR_ROUND_TRIP_NS_MAX HR_NS_PER_S
+
 /* A link is reported as down once its detour has worked for this long. The links of a region that was cut off return up
  * to a dial timeout apart. */
 #define HR_DETOUR_LINK_DOWN_NS (3 * HR_NS_PER_S)
@@ -63,6 +71,9 @@ void hr_detours_sent(struct hr_detours *detours, uint32_t member, struct hr_span
 /* Call for each packet of that member that has arrived directly and was opened. */
 void hr_detours_heard(struct hr_detours *detours, uint32_t member, const struct hr_opened *message, hr_ns now);
 
+/* Call before hr_detours_heard if that packet completes a round trip. */
+void hr_detours_note_round_trip(struct hr_detours *detours, uint32_t member, hr_ns round_trip_ns);
+
 /* Handles the body of a DETOUR message from a member of another region. Returns the sealed packet that it has brought
  * for this node, which is not authenticated yet and points into the body; or an empty span. */
 struct hr_span hr_detours_receive(struct hr_detours *detours, uint32_t member, struct hr_span body, hr_ns now);
@@ -77,6 +88,7 @@ enum hr_peer_message_kind hr_detour_carried_kind(struct hr_span packet);
  * is down or wholly cut off has none. */
 struct hr_dead_links {
     bool is_inbound_down, is_outbound_down; /* packets from some of those nodes, or to some, take a detour */
+    bool is_slow;                           /* one of those links still answers, but too late */
     uint32_t relay;                         /* the member index of one of the relays, if either is true */
 };
 

@@ -3,6 +3,8 @@
 #include "gossip/message/protocol_level.h"
 #include "node/core/backup/backup_state.h"
 #include "node/core/core_state.h"
+#include "region/global/loose/wire.h"
+#include "region/ownership/remote_clocks.h"
 
 static_assert(HR_HOLD_BYTES_MAX <= HR_CORE_MESSAGE_BYTES_MAX, "messages between cores are bounded");
 static_assert(HR_CALL_ANSWER_BYTES_MAX + HR_ANSWER_HEAD_BYTES < HR_CORE_MESSAGE_BYTES_MAX,
@@ -225,6 +227,23 @@ static void receive_detour(struct hr_core *core, uint32_t relay, struct hr_span 
     }
 }
 
+/* The heartbeats of loose caps and the clocks of regions both return a reading of this node's steady clock. */
+static void note_round_trip(struct hr_core *core, uint32_t member, const struct hr_opened *message, hr_ns now)
+{
+    if (message->kind == HR_PEER_MESSAGE_USAGE) {
+        struct hr_le_reader in = hr_le_reader_of(message->body);
+        struct hr_loose_head head;
+        if (hr_loose_read_head(&in, &head) && head.echo != 0 && head.echo <= now) {
+            hr_detours_note_round_trip(core->detours, member, now - head.echo - head.held_ns);
+        }
+    } else if (message->kind == HR_PEER_MESSAGE_REMOTE_CLOCK) {
+        struct hr_remote_clock_message clock;
+        if (hr_remote_clock_message_decode(message->body, &clock) == HR_OK && clock.echo != 0) {
+            hr_detours_note_round_trip(core->detours, member, now - clock.echo);
+        }
+    }
+}
+
 static bool is_answer(enum hr_peer_message_kind kind)
 {
     return kind == HR_PEER_MESSAGE_ANSWER || kind == HR_PEER_MESSAGE_HELD || kind == HR_PEER_MESSAGE_STANDBY_HELD;
@@ -247,6 +266,7 @@ uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_
         return member;
     }
     if (info->channel == HR_CHANNEL_GOSSIP && member != HR_MEMBER_NONE) {
+        note_round_trip(core, member, &message, now.steady);
         hr_detours_heard(core->detours, member, &message, now.steady);
     }
     if (is_answer(message.kind) && member != HR_MEMBER_NONE) {

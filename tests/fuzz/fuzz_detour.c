@@ -41,8 +41,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     for (struct hr_peer_message message; hr_outbox_next(&outbox, &message);) {
         require(message.to == all[SENDER].id || message.to == all[THIRD].id);
         if (message.body.bytes > HR_DETOUR_HEAD_BYTES) {
-            require(data[0] == HR_DETOUR_TO_RELAY && message.body.at[0] == HR_DETOUR_FROM_RELAY);
-            require(message.to == all[THIRD].id && message.body.bytes == bytes);
+            if (data[0] == HR_DETOUR_DIRECT) { /* a probe's stamp returns */
+                require(message.to == all[SENDER].id && bytes == HR_DETOUR_HEAD_BYTES + sizeof(hr_ns));
+            } else {
+                require(data[0] == HR_DETOUR_TO_RELAY && message.body.at[0] == HR_DETOUR_FROM_RELAY);
+                require(message.to == all[THIRD].id);
+            }
+            require(message.body.bytes == bytes);
             require(memcmp(message.body.at + HR_DETOUR_HEAD_BYTES, data + HR_DETOUR_HEAD_BYTES,
                            bytes - HR_DETOUR_HEAD_BYTES) == 0);
         }

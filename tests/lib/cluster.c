@@ -182,6 +182,7 @@ static void post(struct cluster *cluster, uint32_t from, const struct hr_packet 
     hr_ns delay_ns = cluster->nodes[from].region == cluster->nodes[to].region
                          ? NEAR_NS + cluster->lag_ns
                          : FAR_NS + (hr_ns)hr_rng_below(&cluster->rng, FAR_JITTER_NS);
+    delay_ns += cluster->far_lag_ns[cluster->nodes[from].region][cluster->nodes[to].region];
     char *data = malloc(packet->bytes.bytes);
     assert_non_null(data);
     memcpy(data, packet->bytes.at, packet->bytes.bytes);

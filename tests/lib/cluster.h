@@ -66,6 +66,8 @@ struct cluster {
     bool are_workers; /* of one node */
 
     /* Settings of the network. A packet takes 0.2 ms within a region, and 40 to 50 ms between regions. */
+    hr_ns far_lag_ns[CLUSTER_NODES_MAX][CLUSTER_NODES_MAX]; /* added from one region to another */
+
     hr_ns lag_ns;    /* added within a region */
     bool is_instant; /* packets arrive as they are sent */
     bool reorders;   /* the packets of a step arrive at its end, in any order; otherwise each arrives on time */

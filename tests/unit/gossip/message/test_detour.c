@@ -275,6 +275,33 @@ static void only_a_packet_for_a_third_region_is_forwarded(void **state)
     assert_false(is_taken(to_relay, HR_DETOUR_ANSWER + 1, all[B].id, HR_SPAN("")));
 }
 
+static void a_member_of_level_6_gets_no_stamp_and_is_never_late(void **state)
+{
+    (void)state;
+    struct hr_peer_message probe;
+    start(3);
+    all[B].level = 6;
+    hr_detours_note_round_trip(nodes[A].detours, B, 3 * HR_NS_PER_S);
+    hear(B, A);
+    write_to(A, B);
+    hr_detours_tick(nodes[A].detours, now);
+    assert_int_equal(nodes[A].outbox.count, 0);
+
+    hr_detours_tick(nodes[A].detours, now + HR_NS_PER_S);
+    assert_true(hr_outbox_next(&nodes[A].outbox, &probe));
+    assert_int_equal(probe.body.bytes, HR_DETOUR_HEAD_BYTES);
+}
+
+static void a_stamp_is_a_positive_time_in_a_direct_message(void **state)
+{
+    (void)state;
+    assert_true(is_taken(HR_DETOUR_DIRECT, HR_DETOUR_PROBE, 0, HR_SPAN("12345678")));
+    assert_false(is_taken(HR_DETOUR_DIRECT, HR_DETOUR_PROBE, 0, HR_SPAN("1234567")));
+    assert_false(is_taken(HR_DETOUR_DIRECT, HR_DETOUR_PROBE, 0, HR_SPAN("123456789")));
+    assert_false(is_taken(HR_DETOUR_DIRECT, HR_DETOUR_PROBE, 0, HR_SPAN("1234567\x80")));
+    assert_false(is_taken(HR_DETOUR_TO_RELAY, HR_DETOUR_PROBE, all[B].id, HR_SPAN("12345678")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -285,6 +312,8 @@ int main(void)
         cmocka_unit_test(nothing_is_sent_without_three_regions_that_can_read_it),
         cmocka_unit_test(a_replay_from_an_earlier_boot_is_no_contact),
         cmocka_unit_test(only_a_packet_for_a_third_region_is_forwarded),
+        cmocka_unit_test(a_member_of_level_6_gets_no_stamp_and_is_never_late),
+        cmocka_unit_test(a_stamp_is_a_positive_time_in_a_direct_message),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

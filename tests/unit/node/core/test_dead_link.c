@@ -333,6 +333,55 @@ static void a_forwarded_packet_is_contact_with_the_relay_only(void **state)
     close_world(world);
 }
 
+static void set_lag(struct world *world, uint32_t a, uint32_t b, hr_ns lag_ns)
+{
+    world->cluster.far_lag_ns[a][b] = world->cluster.far_lag_ns[b][a] = lag_ns;
+}
+
+/* The lag grows so slowly that the link is never silent. */
+static void a_link_that_slows_down_takes_a_detour_until_it_is_fast(void **state)
+{
+    (void)state;
+    struct world *world = open_regions(7);
+    for (int ms = 20; ms <= 1500; ms += 20) {
+        set_lag(world, EU, US, MS(ms));
+        idle_without_a_split(world, 200);
+    }
+    assert_spent_in_both(world, 1, EU, US);
+    assert_spent_in_both(world, 2, US, EU);
+    assert_true(dead_links(world, EU_1, US).is_slow && dead_links(world, US_1, EU).is_slow);
+
+    world->cluster.far_lag_ns[US][EU] = 0;
+    idle_without_a_split(world, 8000);
+    assert_spent_in_both(world, 3, EU, US);
+    assert_true(dead_links(world, US_1, EU).is_inbound_down);
+    assert_false(dead_links(world, EU_1, US).is_inbound_down);
+
+    set_lag(world, EU, US, MS(300)); /* still slower than the detour */
+    idle_without_a_split(world, 5000);
+    assert_no_dead_link(world);
+    close_world(world);
+}
+
+static void a_slow_relay_serves_a_dead_link_but_not_a_slow_one(void **state)
+{
+    (void)state;
+    struct world *world = open_regions(8);
+    set_lag(world, US, EU, MS(550));
+    set_lag(world, US, AP, MS(550));
+    idle(world, 8000);
+    const uint64_t copied = hr_detours_counts(hr_core_detours(core_of(world, US_1))).copied;
+    idle(world, 2000);
+    assert_int_equal(hr_detours_counts(hr_core_detours(core_of(world, US_1))).copied, copied);
+    assert_no_dead_link(world);
+
+    world->cluster.is_cut[EU][US] = world->cluster.is_cut[US][EU] = true;
+    idle(world, 9000);
+    assert_true(dead_links(world, EU_1, US).is_inbound_down && dead_links(world, US_1, EU).is_inbound_down);
+    assert_false(dead_links(world, EU_1, US).is_slow);
+    close_world(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -344,6 +393,8 @@ int main(void)
         cmocka_unit_test(a_forged_or_replayed_probe_causes_no_copies),
         cmocka_unit_test(the_longest_body_takes_a_detour_and_a_longer_one_goes_directly),
         cmocka_unit_test(a_forwarded_packet_is_contact_with_the_relay_only),
+        cmocka_unit_test(a_link_that_slows_down_takes_a_detour_until_it_is_fast),
+        cmocka_unit_test(a_slow_relay_serves_a_dead_link_but_not_a_slow_one),
     };
     choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);
