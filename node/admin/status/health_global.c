@@ -47,8 +47,9 @@ static void check_links(const struct hr_control *control, hr_ns now, struct hr_p
             hr_problems_add(
                 problems, HR_PROBLEM_LINK_DOWN,
                 "Repair the network, or open listen.gossip between the two regions: one more failure may split them.",
-                "Its link %s the region %.*s is down, so packets go through the region %s.", dead_direction(links),
-                (int)name.bytes, name.at, hr_core_members(first)->all[links.relay].region);
+                "Its link %s the region %.*s is %s, so packets go through the region %s.", dead_direction(links),
+                (int)name.bytes, name.at, links.is_slow ? "too slow" : "down",
+                hr_core_members(first)->all[links.relay].region);
         }
     }
 }
