@@ -20,6 +20,7 @@ static enum hr_served serve(void *user, const struct hr_call *call, struct hr_no
     enum hr_served served = hr_core_serve(worker->config.core, call, now, out);
     if (served == HR_SERVED_WAITING) {
         worker->waiting++;
+        hr_call_timer_start(&worker->call_timer, call, now.steady);
         return served;
     }
     if (call->method == HR_METHOD_RELOAD && worker->config.reloads.begin != NULL) {
@@ -91,6 +92,7 @@ static void deliver_answers(struct hr_worker *worker, struct hr_now now)
             return;
         }
         worker->waiting--;
+        hr_call_timer_stop(&worker->call_timer, &call, now.steady);
         hr_connections_end_answer(worker->connections, &call, &answer);
     }
 }
@@ -117,6 +119,11 @@ struct hr_now hr_worker_answer_waiting(struct hr_worker *worker, struct hr_now n
         deliver_answers(worker, now);
     } while (hr_connections_resume(worker->connections, now));
     return now;
+}
+
+const struct hr_histogram *hr_worker_waits(const struct hr_worker *worker)
+{
+    return &worker->call_timer.durations;
 }
 
 struct hr_packer hr_worker_begin_answer(struct hr_worker *worker)

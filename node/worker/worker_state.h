@@ -5,6 +5,7 @@
 #define HR_NODE_WORKER_WORKER_STATE_H
 
 #include "node/net/inbox_uv.h"
+#include "node/worker/call_timer.h"
 #include "node/worker/worker_uv.h"
 
 /* While draining: the retry interval after a store failure, and the longest sleep of the loop. */
@@ -83,6 +84,7 @@ struct hr_worker {
     uv_idle_t busy_poll; /* while active, the loop polls instead of sleeping */
     uv_timer_t timer;
     uv_async_t wake;
+    struct hr_call_timer call_timer;
 };
 
 /* True if this worker's step affects the others. The first worker does the node-wide work for all, which a standalone

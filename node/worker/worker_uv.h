@@ -134,6 +134,9 @@ void hr_worker_free(struct hr_worker *worker);
 /* Borrowed, and always current. */
 const struct hr_connections_stats *hr_worker_stats(const struct hr_worker *worker);
 
+/* Likewise: the durations of the requests that the core did not answer at once, which the stats' `latency` lacks. */
+const struct hr_histogram *hr_worker_waits(const struct hr_worker *worker);
+
 /* Packets between this node and others. */
 struct hr_worker_traffic {
     uint64_t gossip_sent, gossip_received;

@@ -257,6 +257,7 @@ static void add_worker(struct sample *sample, const struct hr_control *control, 
     hr_add_spare_memory(control, worker, now.steady, &source->memory);
     if (control->workers[worker] != NULL) {
         hr_add_connections(&sample->connections, hr_worker_stats(control->workers[worker]));
+        hr_histogram_merge(&sample->connections.latency, hr_worker_waits(control->workers[worker]));
     }
 }
 
