@@ -142,6 +142,8 @@ class Monitoring(case.Case):
         pool = self.pool(world.nodes("eu"))
         waiting = {*dashboard_queries(), *(selector for rule in rules() for selector in SELECTOR.findall(rule["expr"]))}
         self.assertGreater(len(waiting), 60)
+        [problems] = [query for query in dashboard_queries() if "headroom_problems" in query]
+        waiting.remove(problems)  # it has data only during a fault, which follows below
 
         def all_have_data():
             self.send_traffic(pool)
@@ -158,6 +160,21 @@ class Monitoring(case.Case):
         self.assertEqual([rule for group in groups for rule in group["rules"] if rule["health"] == "err"], [])
         for node in nodes:
             self.promtool("check", "metrics", text=scrape.text(node))
+        self.check_problems(problems, nodes)
+
+    def check_problems(self, query: str, nodes: list[cluster.Node]) -> None:
+        def rows() -> list[dict[str, str]]:
+            return [series["metric"] for series in self.series(query)]
+
+        first, last = nodes[0], nodes[-1]
+        expected = [{"kind": "member_down", "region": "eu", "node": first.name,
+                     "instance": f"{first.host}:{first.http_port}"},
+                    {"kind": "scrape_failing", "instance": f"{last.host}:{last.http_port}"}]
+        cluster.until("the board shows no problem", lambda: not rows())
+        last.pause()
+        cluster.until("the board shows the fault", lambda: all(row in rows() for row in expected))
+        last.resume()
+        cluster.until("the problems leave the board", lambda: not rows())
 
 
 if __name__ == "__main__":
