@@ -201,7 +201,7 @@ static const char *cause_text(uint8_t cause)
     case HR_BACKUP_NO_SIGNAL:
         return "the limits file lacks the gauge";
     case HR_BACKUP_NO_ROOM:
-        return "a node has no room; see `memory` in `headroom status`";
+        return "a node has no room; see `memory` in `headroom status --all`";
     case HR_BACKUP_LISTS_FULL:
         return "the table of list edits is full";
     case HR_BACKUP_OVERRIDES_FULL:

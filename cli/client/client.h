@@ -219,4 +219,9 @@ HR_MUST int hr_request_parse(const struct hr_request_command *command, int argc,
 struct hr_option hr_request_limits_option(const char *help, struct hr_params *params);
 struct hr_option hr_request_max_wait_option(const char *help, struct hr_params *params);
 
+/* --- status_summary.c --- */
+
+/* Prints the verdict and the problems of a `status` result, so that they fit the terminal of standard output. */
+HR_MUST enum hr_err hr_status_print_summary(struct hr_span result);
+
 #endif

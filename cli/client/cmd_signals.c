@@ -9,7 +9,7 @@ static const struct hr_help help = {
               "\n"
               "Sets a gauge of the limits file on all nodes of the region, until its ttl is over.\n"
               "VALUE is a number, such as 85 or 0.25; write -- before a negative one.\n"
-              "headroom status shows the state of all signals.\n",
+              "headroom status --all shows the state of all signals.\n",
     .after = "Exit status: 0 done, 2 wrong usage or no such gauge, 3 the node did not answer.\n",
     .subcommands = "set",
 };

@@ -1,5 +1,6 @@
 #include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "cli/client/client.h"
 #include "cli/commands.h"
@@ -11,8 +12,9 @@
 static const struct hr_help help = {
     .before = "usage: headroom status [OPTION...]\n"
               "\n"
-              "Says whether a node is healthy and, if not, what to do. Then prints its state: decisions,\n"
-              "limits, memory, store and cluster. docs/reference/cli-and-status.md explains each key.\n",
+              "Says whether a node is healthy and, if not, what to do. With --all, or into a pipe or file, it\n"
+              "then prints the node's state: decisions, limits, memory, store and cluster.\n"
+              "docs/reference/cli-and-status.md explains each key.\n",
     .after = "Exit status: 0 it answered, healthy or not, 2 wrong usage, 3 the node did not answer.\n",
 };
 
@@ -103,8 +105,12 @@ static enum hr_err print_unused_limits(struct hr_span result)
     return err;
 }
 
-static enum hr_err print(const struct hr_ask *ask, struct hr_span result)
+static enum hr_err print(const struct hr_ask *ask, bool shows_all, struct hr_span result)
 {
+    const bool has_verdict = hr_pairs_find(result, HR_SPAN("problems")).bytes > 0;
+    if (!ask->json && !shows_all && has_verdict && isatty(STDOUT_FILENO) == 1) {
+        return hr_status_print_summary(result);
+    }
     if (!ask->json) {
         static const char *const printed[] = {"problems", "unused_limits", NULL};
         enum hr_err err = print_health(result);
@@ -123,13 +129,18 @@ int hr_cmd_status(int argc, char **argv)
     struct hr_ask ask;
     struct hr_client client;
     struct hr_span result;
-    const struct hr_operands operands = hr_ask_parse(argc, argv, &help, NULL, &ask);
+    bool shows_all = false;
+    const struct hr_option options[] = {
+        {"all", NULL, "on a terminal, also print the node's state", .flag = &shows_all},
+        {0},
+    };
+    const struct hr_operands operands = hr_ask_parse(argc, argv, &help, options, &ask);
     if (operands.count > 0) {
         return hr_cmd_usage("status takes no argument, not %s", operands.at[0]);
     }
     int status = hr_ask_once(&ask, &client, HR_METHOD_STATUS, NULL, &result);
     if (status == HR_EXIT_DONE) {
-        status = print(&ask, result) == HR_OK ? HR_EXIT_DONE : hr_ask_garbage(&client);
+        status = print(&ask, shows_all, result) == HR_OK ? HR_EXIT_DONE : hr_ask_garbage(&client);
         hr_client_close(&client);
     }
     return status;

@@ -16,7 +16,8 @@ _headroom_options() {
     lists) echo "--ttl $ask $common" ;;
     override) echo "--ttl --note --id $ask $common" ;;
     peek) echo "--cost $ask $common" ;;
-    incidents | release | renew | status | limits | signals) echo "$ask $common" ;;
+    incidents | release | renew | limits | signals) echo "$ask $common" ;;
+    status) echo "--all $ask $common" ;;
     reload) echo "--config --all --region $ask $common" ;;
     explain) echo "--limits --cost --full-path --max-wait $ask $common" ;;
     reset) echo "--limits $ask $common" ;;
