@@ -39,6 +39,7 @@
     - name: Review the change
       headroom.cluster.review:
         plans: "{{ ansible_play_hosts | map('extract', hostvars, ['headroom_checked', 'plan']) | list }}"
+        nodes: "{{ headroom_folder.nodes }}"
         notes: "{{ headroom_folder.notes }}"
         restart_counts: "{{ headroom_restart_counts | default(false) }}"
       run_once: true # noqa run-once[task]

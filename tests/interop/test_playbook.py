@@ -99,7 +99,9 @@ class Playbook(install_guide.Case):
     def install(self, addresses):
         self.workstation, self.nodes = self.boot_cluster(addresses)
         files = install_guide.Guide().take("Write the cluster's files")
-        self.workstation.run(files if addresses == NODES else files.replace(",10.0.2.2,10.0.2.3", ""))
+        for name in sorted(NODES.keys() - addresses.keys(), reverse=True):
+            files = re.sub(rf"(,| us=){re.escape(NODES[name])}", "", files)
+        self.workstation.run(files)
         self.put("shared/limits.yaml", LIMITS)
         self.put("shared/lists/banned.txt", "key-of-mallory\n")
         self.play("install")
@@ -379,6 +381,105 @@ class Playbook(install_guide.Case):
         self.assertEqual(self.quotas(), ["40/year"] * 4)
         self.edit("shared/node.yaml", "weight: 2", "weight: 3")
         self.refuses("a restart without that machine", "eu-3 is down", "--limit '!eu-3'")
+
+    # --- two machines ---
+
+    def admits(self, name: str, limit: str, cost: int) -> bool:
+        return json.loads(self.nodes[name].run(f"headroom check {limit}=c --cost {cost} --json", None))["allowed"]
+
+    def until_adopted(self) -> None:
+        for name, node in self.nodes.items():
+            cluster.until(f"{name} has adopted the weights", lambda node=node: self.status(node)["caps"]["adopted"])
+
+    def delete_from_folder(self, name: str) -> None:
+        self.workstation.run(f"rm -r prod/nodes/{name}; sed -i '/^{name} /d' prod/inventory.ini")
+
+    def test_a_region_is_added_only_step_by_step(self) -> None:
+        self.install({"eu-1": NODES["eu-1"]})
+        self.assertTrue(self.admits("eu-1", "loose", 100_000))
+        self.nodes["us-1"] = self.boot("us-1", NODES["us-1"])
+        self.nodes["us-1"].wait_until_booted()
+        self.workstation.run("headroom init prod --add us=10.0.2.1")
+        self.refuses("only the new node knows its region", "(?s)differ in `regions`.*step 1 of .*#add-a-region")
+        self.put("shared/node.yaml", runbook.blocks("regions", "Change weights")[0].text)
+        self.refuses("a weight at once", "(?s)is new to eu-1.*step 1 of .*#add-a-region")
+        self.put("shared/node.yaml", runbook.blocks("regions", "Add a region")[0].text)
+        self.refuses("only the new region", "leaves out: eu-1", "--limit us")
+        self.play("add a region")
+        self.put("shared/node.yaml", runbook.blocks("regions", "Change weights")[0].text)
+        self.play("give it a weight")
+        self.until_adopted()
+        self.assertFalse(self.admits("us-1", "loose", 1))
+
+        self.nodes.pop("us-1").stop()
+        cluster.until("us-1 is dead", lambda: " dead " in self.nodes["eu-1"].run("headroom members"))
+        epoch = self.status(self.nodes["eu-1"])["caps"]["epoch"]
+        self.nodes["eu-1"].run(runbook.blocks("regions", "Remove a lost region")[0].text)
+        cluster.until("the change begins", lambda: self.status(self.nodes["eu-1"])["caps"]["epoch"] > epoch)
+        self.until_adopted()
+        self.delete_from_folder("us-1")
+        self.put("shared/node.yaml", runbook.blocks("regions", "Retire a region")[2].text)
+        with self.expect(starts=["eu-1"]):
+            self.play("remove a lost region")
+
+    def test_a_region_is_retired_only_step_by_step(self) -> None:
+        no_weight, stop, no_name = (block.text for block in runbook.blocks("regions", "Retire a region"))
+        self.install({name: NODES[name] for name in ("eu-1", "us-1")})
+        cluster.until("us spends", lambda: self.admits("us-1", "strict", 40_000))
+        self.workstation.run("cp -a prod whole")
+        self.delete_from_folder("us-1")
+        self.put("shared/node.yaml", no_name)
+        self.refuses("a region with a weight", "(?s)still has a weight.*step 2 of .*#retire-a-region",
+                     "-e headroom_restart_counts=true")
+        self.workstation.run("rm -r prod; mv whole prod")
+        self.put("shared/node.yaml", no_weight)
+        self.play("take its weight")
+        self.until_adopted()
+        self.delete_from_folder("us-1")
+        self.put("shared/node.yaml", no_name)
+        self.refuses("a region that runs", "not in the folder: us-1")
+        self.nodes.pop("us-1").run(stop)
+        with self.expect(starts=["eu-1"]):
+            self.play("remove its name")
+        self.assertEqual([self.admits("eu-1", "strict", cost) for cost in (60_000, 1)], [True, False])
+
+    def test_a_removed_node_that_rejoins_stops_the_run(self) -> None:
+        self.install({name: NODES[name] for name in ("eu-1", "eu-2")})
+        first, removed = self.nodes.values()
+        removed.run("systemctl stop headroomd")
+        self.delete_from_folder("eu-2")
+        removed.run("systemctl start multi-user.target")  # as a boot does
+        self.until_healthy()
+        self.workstation.run("sed -i '/^check applications /d' prod/shared/tokens")
+        self.refuses("a removed node runs", "(?s)not in the folder: eu-2.*`systemctl disable --now headroomd`")
+        self.nodes.pop("eu-2").run("systemctl disable --now headroomd; systemctl start multi-user.target")
+        self.play("revoke a token")
+        self.assertEqual(self.forward_auth("X-Api-Key: k"), [401])
+        self.assertEqual(first.run("headroom members").count(" alive"), 1)
+
+    def test_secrets_may_be_encrypted(self) -> None:
+        encrypt_and_play, decrypt = (block.text for block in runbook.blocks("secrets", "Encrypt the folder's secrets"))
+        self.workstation, self.nodes = self.boot_cluster({"eu-1": NODES["eu-1"]})
+        self.workstation.run(re.sub(r",10\.0\.1\.2.*", "", install_guide.Guide().take("Write the cluster's files")))
+        secret = self.read("nodes/eu-1/secret")
+        self.put("shared/limits.yaml", "limits: [{name: a, when: {plan: free, api_key: key-of-ann}, rate: 1/s}]")
+        self.workstation.run(f"echo sesame >vault-password; echo other >wrong-password\n{encrypt_and_play}")
+        self.assertEqual(self.nodes["eu-1"].run("cat /etc/headroom/secret"), secret)
+        for options in "", "--vault-password-file wrong-password":
+            self.refuses("without the password", "(?s)Cannot read .*prod/nodes/eu-1/.*--ask-vault-pass", options)
+
+        limits, password = self.read("shared/limits.yaml"), "--vault-password-file vault-password"
+        self.put("shared/limits.yaml", limits.replace("free", "pro").replace("ann", "bob"))
+        self.workstation.run(f"ansible-vault encrypt {password} prod/shared/limits.yaml")
+        with self.expect():
+            printed = self.play("a preview", f"--check --diff -vvv {password} -e headroom_restart_counts=true")
+        self.assertIn("when: {plan: free, api_key: <hidden 1>} -> {plan: pro, api_key: <hidden 2>}", printed)
+        self.assertNotRegex(printed, f"key-of-|{re.escape(secret.strip())}")
+        self.workstation.run(f"grep -rlF -e '{secret.strip()}' /root /tmp", status=1)
+
+        self.put("shared/limits.yaml", limits)
+        self.workstation.run(decrypt)
+        self.changes_nothing("the same files in clear")
 
 
 if __name__ == "__main__":

@@ -22,7 +22,7 @@ sys.modules["ansible.module_utils.basic"] = mock.Mock()  # this Python may lack 
 from ansible_collections.headroom.cluster.plugins.module_utils import region
 from ansible_collections.headroom.cluster.plugins.module_utils.common import Failure, run
 from ansible_collections.headroom.cluster.plugins.modules import node as steps
-from ansible_collections.headroom.cluster.plugins.plugin_utils import folder, node_file, plan, risks
+from ansible_collections.headroom.cluster.plugins.plugin_utils import folder, membership, node_file, plan, risks
 
 os.environ["PATH"] = f"{pathlib.Path(sys.argv[1]).resolve()}:{os.environ['PATH']}"
 MACHINES = {"eu-1": "a", "eu-2": "b", "us-1": "c"}
@@ -38,7 +38,7 @@ class Case(unittest.TestCase):
 
     def check(self, machines=MACHINES, **variables):
         """Returns what eu-1 is to get."""
-        return folder.check(pathlib.Path("prod"), machines, variables)[0][0]
+        return folder.check(pathlib.Path("prod"), machines, variables, lambda path: path)[0][0]
 
     def refuses(self, reason, machines=MACHINES):
         with self.assertRaisesRegex(Failure, reason):
@@ -159,8 +159,9 @@ class Plan(Case):
         return plan.make_plan(self.check(), dataclasses.replace(self.machine, **machine))
 
     def test_a_package_that_was_installed_by_hand_needs_a_restart(self):
-        self.assertEqual(self.plan(), plan.Plan("eu-1", "eu"))
-        self.assertEqual(self.plan(runs_replaced_program=True), plan.Plan("eu-1", "eu", action="restart"))
+        idle = plan.Plan("eu-1", "eu", old_weights={"eu": "1", "us": "1"})
+        self.assertEqual(self.plan(), idle)
+        self.assertEqual(self.plan(runs_replaced_program=True), dataclasses.replace(idle, action="restart"))
 
     def test_another_secret_is_refused_while_the_node_runs(self):
         self.put("nodes/eu-1/secret", "another secret of enough bytes")
@@ -246,6 +247,41 @@ class Plan(Case):
             self.plan(version="", node_file="", is_ready=False, has_store=False)
 
 
+class Membership(unittest.TestCase):
+    """The rules alone. A region has one node, which is named after it."""
+
+    @staticmethod
+    def machine(region: str, weights: str, action: str = "", **view: object) -> plan.Plan:
+        old = node_file.weights(node_file.parse(f"regions: {weights}", region)) if weights else {}
+        view = {"running": ["eu"], "regions": ["eu", "us"], "lost_regions": [], "is_adopted": True} | view
+        return plan.Plan(region, region, action, old_weights=old, view=None if action else view)
+
+    def test_only_a_skipped_step_is_refused(self) -> None:
+        one, zero, two = "{eu: {}}", "{eu: {}, us: {weight: 0}}", "{eu: {weight: 1}, us: {weight: 1}}"
+        machine, new = self.machine, self.machine("us", "", "start")
+        for files, plans, reason in [
+            ({"eu": two, "us": "{us: {}, eu: {}}"}, [new], "^$"),
+            ({"eu": one, "us": zero}, [machine("eu", one), new], "differ in `regions`"),
+            ({"eu": two, "us": two}, [machine("eu", one), new], "is new to eu"),
+            ({"eu": zero, "us": zero}, [new], "leaves out: eu"),
+            ({"eu": zero, "us": zero}, [machine("eu", one), new], "^$"),
+            ({"eu": two, "us": two}, [machine("eu", zero), machine("eu", one, "start")], "^$"),
+            ({"eu": two}, [machine("eu", two)], "no node in the folder"),
+            ({"eu": one}, [machine("eu", two)], "still has a weight"),
+            ({"eu": one}, [machine("eu", two, "start")], "still has a weight"),
+            ({"eu": one}, [machine("eu", two, lost_regions=["us"])], "^$"),
+            ({"eu": one}, [machine("eu", zero, is_adopted=False)], "do not have its share yet"),
+            ({"eu": one}, [machine("eu", zero, is_adopted=False, regions=["eu"])], "^$"),
+            ({"eu": one}, [machine("eu", zero, is_adopted=False), machine("eu", one)], "^$"),
+            ({"eu": one}, [machine("eu", zero, running=["eu", "us"])], "not in the folder: us"),
+            ({"eu": one}, [machine("eu", zero)], "^$"),
+        ]:
+            with self.subTest(files=files, plans=plans):
+                nodes = [plan.Wanted(name, name, {}, f"regions: {text}", {}, {}, "", "", "")
+                         for name, text in files.items()]
+                self.assertRegex(" ".join(membership.find_skipped_step(nodes, plans)), reason)
+
+
 class Limits(unittest.TestCase):
     """The machine's module compares a limits file with a running node's, in the Python that has Ansible."""
 
@@ -282,17 +318,21 @@ except node.Failure as failure:
         return json.loads(subprocess.check_output(["/usr/bin/python3", "-B", "-c", self.COMPARE, json.dumps(job)],
                                                   env=os.environ | {"PYTHONPATH": sys.path[0]}))
 
-    def test_the_values_of_conditions_are_not_shown(self):
+    def test_conditions_are_shown_without_the_values_that_may_be_secret(self):
         new = self.OLD.replace("key-1", """'a"}key-2'""").replace("9/day", "8/day").replace("200%", "300%")
         new += "- {name: one, rate: 1/s, when: {api_key: {not: key-3}, b: key-5}}\n- {name: all, quota: 5/day}\n"
         self.assertEqual(self.compare(new, with_reload=["limits.yaml"])["limits"], [
             "~ plan: counts carry over (counters on this node: 0)",
             "    quota: 9/day -> 8/day",
-            '    overrides: [{when: {...}, scale: "200%"}] -> [{when: {...}, scale: "300%"}]',
-            "+ one: added as {name: one, when: {...}, algorithm: token_bucket, rate: 1/s, burst: 1}",
+            '    overrides: [{when: {api_key: <hidden 1>}, scale: "200%"}] -> '
+            '[{when: {api_key: <hidden 2>}, scale: "300%"}]',
+            "+ one: added as {name: one, when: {api_key: {not: <hidden 3>}, b: <hidden 4>}, "
+            "algorithm: token_bucket, rate: 1/s, burst: 1}",
             "+ all: added as {name: all, algorithm: quota, quota: 5/day}"])
-        new = self.OLD.replace("quota:", "when: {api_key: key-4}, quota:")
-        self.assertIn("    when: (not set) -> {...}", self.compare(new, with_reload=["limits.yaml"])["limits"])
+        condition = '{api_key: [%s, %s], in: %s, org: acme, path: "/v1/*", plan: {not: free}, size: {above: 5}}'
+        new = self.OLD.replace("quota:", "when: " + condition % ("key-4", "'plan: x'", "key-4") + ", quota:")
+        self.assertIn("    when: (not set) -> " + condition % ("<hidden 1>", "<hidden 2>", "<hidden 1>"),
+                      self.compare(new, with_reload=["limits.yaml"], safe_attributes=["org"])["limits"])
 
     def test_a_node_does_not_restart_into_limits_that_it_has_not_loaded(self):
         """An interrupted run leaves such a file behind."""

@@ -10,5 +10,5 @@ from ..plugin_utils.action import Action, Result
 class ActionModule(Action):
     def act(self, arguments: dict[str, Any], task_vars: dict[str, Any]) -> Result:
         variables = {name: str(value) for name, value in arguments["variables"].items()}
-        wanted, notes = folder.check(pathlib.Path(arguments["path"]), arguments["machines"], variables)
+        wanted, notes = folder.check(pathlib.Path(arguments["path"]), arguments["machines"], variables, self.decrypted)
         return {"nodes": {node.name: dataclasses.asdict(node) for node in wanted}, "notes": notes}

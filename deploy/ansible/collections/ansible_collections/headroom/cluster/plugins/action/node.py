@@ -3,6 +3,7 @@
 The step `check` changes nothing, and returns the plan that the other steps take."""
 import dataclasses
 import io
+import pathlib
 import tarfile
 import tempfile
 from typing import Any
@@ -10,6 +11,7 @@ from typing import Any
 from ..module_utils.common import NODE_FILE, PROFILE_TOKEN, Failure, digest
 from ..plugin_utils import node_file
 from ..plugin_utils.action import Action, Result
+from ..plugin_utils.folder import Decrypted
 from ..plugin_utils.plan import Machine, Plan, Wanted, make_plan
 
 
@@ -21,12 +23,12 @@ def files_for(step: str, plan: Plan) -> list[str]:
             "start": plan.with_restart + plan.with_reload}.get(step, [])
 
 
-def require_unchanged(path: str, checked: str) -> None:
-    if digest(path) != checked:
+def require_unchanged(path: str, found: str, checked: str) -> None:
+    if found != checked:
         raise Failure(f"{path} has changed since it was checked. Run the playbook again.")
 
 
-def pack(wanted: Wanted, names: list[str], path: str) -> None:
+def pack(wanted: Wanted, names: list[str], path: str, decrypted: Decrypted) -> None:
     with tarfile.open(path, "w", dereference=True) as tar:
         for name in names:
             if name == NODE_FILE:
@@ -34,17 +36,20 @@ def pack(wanted: Wanted, names: list[str], path: str) -> None:
                 entry.size = len(text)
                 tar.addfile(entry, io.BytesIO(text))
             else:
-                tar.add(wanted.sources[name], name)
-                require_unchanged(wanted.sources[name], wanted.digests[name])
+                source = decrypted(pathlib.Path(wanted.sources[name]))
+                tar.add(source, name)
+                require_unchanged(wanted.sources[name], digest(source), wanted.digests[name])
 
 
 class ActionModule(Action):
     def act(self, arguments: dict[str, Any], task_vars: dict[str, Any]) -> Result:
         self.task_vars, self.wanted = task_vars, Wanted(**arguments["wanted"])
         settings = self.wanted.settings()
+        safe = settings.get("safe_attributes") or []
         self.job = {"name": self.wanted.name, "region": self.wanted.region, "peers": self.wanted.peers,
                     "data": node_file.path(settings, "node.data"), "limits": node_file.path(settings, "limits"),
                     "tokens": node_file.path(settings, "auth.tokens_file"), "files": list(self.wanted.digests),
+                    "safe_attributes": [safe] if isinstance(safe, str) else safe,
                     "wait_seconds": int(arguments["wait_seconds"]), "reloaded": arguments.get("reloaded", [])}
         if arguments["step"] == "check":
             return self.check()
@@ -71,11 +76,11 @@ class ActionModule(Action):
         try:
             if names := files_for(step, plan):
                 with tempfile.NamedTemporaryFile(prefix="headroom-") as archive:
-                    pack(self.wanted, names, archive.name)
+                    pack(self.wanted, names, archive.name, self.decrypted)
                     job["archive"] = self.upload(archive.name, "files.tar")
             if plan.installs and step in ("restart", "start"):
                 job["package"] = self.upload(self.wanted.package, "headroom.deb")
-                require_unchanged(self.wanted.package, self.wanted.package_digest)
+                require_unchanged(self.wanted.package, digest(self.wanted.package), self.wanted.package_digest)
             return self.call(step, job)
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)

@@ -5,8 +5,9 @@ from typing import Any
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ..module_utils.common import COUNTS_RESTART, Failure
+from ..plugin_utils import membership
 from ..plugin_utils.action import Action, Result
-from ..plugin_utils.plan import Plan
+from ..plugin_utils.plan import Plan, Wanted
 
 
 def grouped(plans: list[Plan], lines_of: Callable[[Plan], list[str]]) -> list[str]:
@@ -58,6 +59,12 @@ def ask_for_consent(plans: list[Plan]) -> list[str]:
             "Look for a typing mistake. To accept all of this, add -e headroom_restart_counts=true"]
 
 
+def note_unknown_members(plans: list[Plan]) -> list[str]:
+    if any(plan.view for plan in plans) or not any(plan.old_weights for plan in plans):
+        return []
+    return ["no node has answered, so nodes outside the folder may run unnoticed; run the playbook again afterwards"]
+
+
 def describe(plan: Plan) -> list[str]:
     written = sorted(plan.with_restart + plan.with_reload)
     parts = [(plan.installs, f"install {plan.package_change}"),
@@ -73,6 +80,8 @@ class ActionModule(Action):
         plans = [Plan(**plan) for plan in arguments["plans"]]
         reasons = grouped(plans, lambda plan: plan.refusal.splitlines())
         if not reasons:
+            reasons = membership.find_skipped_step([Wanted(**node) for node in arguments["nodes"].values()], plans)
+        if not reasons:
             reasons = find_unsafe_restart(plans) + find_divided_region(plans)
             if not boolean(arguments["restart_counts"]):
                 reasons += ask_for_consent(plans)
@@ -84,6 +93,7 @@ class ActionModule(Action):
             return {"reloaders": reloaders}
         # No file is shown as text: lists, and limits files too, may hold customers' API keys.
         diff = grouped(plans, lambda plan: plan.settings + plan.tokens)
+        notes = arguments["notes"] + note_unknown_members(plans)
         return {"changed": True, "reloaders": reloaders, "diff": {"prepared": "".join(f"{line}\n" for line in diff)},
-                "msg": work + limits_changes(plans) + [f"note: {note}" for note in arguments["notes"]],
+                "msg": work + limits_changes(plans) + [f"note: {note}" for note in notes],
                 "_ansible_verbose_always": True}

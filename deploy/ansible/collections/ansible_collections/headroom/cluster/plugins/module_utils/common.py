@@ -4,6 +4,7 @@ import os
 import pathlib
 import re
 import subprocess
+from typing import TypedDict
 
 NODE_FILE = "node.yaml"
 PROFILE_TOKEN = "client/token"
@@ -12,6 +13,15 @@ COUNTS_RESTART = "Counts of a limit restart or end."  # the risk that `headroom 
 
 class Failure(Exception):
     """Stops the run. Its text is for the operator."""
+
+
+class View(TypedDict):
+    """What a running node knows of its cluster."""
+
+    running: list[str]  # the nodes of all regions
+    regions: list[str]  # those that have or had a node
+    lost_regions: list[str]
+    is_adopted: bool  # the newest weights are in force
 
 
 def run(*command: str | pathlib.Path, variables: dict[str, str] | None = None) -> subprocess.CompletedProcess[str]:

@@ -5,7 +5,7 @@ import subprocess
 import time
 from typing import Any
 
-from .common import Failure, run
+from .common import Failure, View, run
 from .etc import ETC
 
 POLL_S = 0.5
@@ -28,6 +28,18 @@ def ask(*arguments: str, etc: pathlib.Path = ETC) -> Any:
     if done.returncode != 0:
         raise Failure(done.stderr.strip())
     return json.loads(done.stdout)
+
+
+def ask_view() -> View | None:
+    """None if the node does not answer. The run may be the cure for that, as for an expired certificate."""
+    try:
+        members, caps = ask("members")["members"], ask("status").get("caps")
+    except Failure:
+        return None
+    return View(running=[member["name"] for member in members if member["state"] in ("alive", "suspect")],
+                regions=sorted({member["region"] for member in members}),
+                lost_regions=[one["name"] for one in caps["regions"] if one.get("removed")] if caps else [],
+                is_adopted=not caps or caps["adopted"])
 
 
 def members_of(view: Any, region: str, expected: list[str]) -> list[Any]:

@@ -3,12 +3,11 @@ import dataclasses
 import fcntl
 import json
 import pathlib
-import re
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils import etc, region, service
+from ..module_utils import conditions, etc, region, service
 from ..module_utils.common import (
     COUNTS_RESTART,
     NODE_FILE,
@@ -43,6 +42,7 @@ class Job:
     tokens: str
     files: list[str]  # all that the folder has for this node
     wait_seconds: int
+    safe_attributes: list[str] = dataclasses.field(default_factory=list)
     action: str = ""  # see Plan
     installs: bool = False
     switches_limits: bool = False
@@ -80,6 +80,7 @@ def inspect(job: Job) -> Result:
         "is_reloaded": record.is_reloaded,
         "is_restarting": record.is_restarting,
         "runs_replaced_program": state.runs_replaced_program(),
+        "view": region.ask_view() if state.is_ready else None,
     }}
 
 
@@ -106,21 +107,6 @@ def compare_tokens(job: Job, folder: pathlib.Path) -> list[str]:
                       "both the old and the new token in the tokens file, and then remove the old one.")
     return [f"{sign} token {role} {name}" for sign, tokens in (("-", old - new), ("+", new - old))
             for role, name, _ in sorted(tokens)]
-
-
-def hide_conditions(line: str) -> str:
-    """Takes a line of `headroom limits diff`. A condition may name a customer by an API key."""
-    is_condition = line.lstrip().startswith(("when: ", "retry_when: "))
-    shown, depth = "", 0
-    for piece in re.findall(r'"(?:\\.|[^"\\])*"|.', line):  # a quoted text, or one character
-        if piece == "{" and (depth > 0 or is_condition or shown.endswith("when: ")):
-            depth += 1
-        elif piece == "}" and depth > 0:
-            depth -= 1
-            shown += "{...}" if depth == 0 else ""
-        elif depth == 0:
-            shown += piece
-    return shown
 
 
 def require_loaded_limits(job: Job) -> None:
@@ -161,7 +147,7 @@ def compare_limits(job: Job, folder: pathlib.Path) -> Result:
         raise Failure(SWITCH_REFUSAL)
     if has_changes or is_edited:
         text = region.headroom("limits", "diff", folder / job.limits, *peers, etc=profile_in).stdout
-        findings["limits"] = [hide_conditions(line) for line in text.splitlines()[:-1]]  # the last one sums up
+        findings["limits"] = conditions.redact(text.splitlines()[:-1], job.safe_attributes)  # the last one sums up
     if has_changes:
         members = region.ask("members", *peers, etc=profile_in)["members"]
         findings["reloads_with"] = [member["name"] for member in members

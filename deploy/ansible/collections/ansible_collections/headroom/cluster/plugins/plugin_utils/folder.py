@@ -6,16 +6,19 @@ import json
 import pathlib
 import re
 import tempfile
+from collections.abc import Callable
 
 from ..module_utils.common import NODE_FILE, PROFILE_TOKEN, Failure, digest, files_in, is_admin_token, must_run, run
 from . import node_file
 from .node_file import Settings
 from .plan import Wanted
 
+Decrypted = Callable[[pathlib.Path], pathlib.Path]  # gives the path at which a file can be read in clear
 
-def read_text(path: pathlib.Path) -> str:
+
+def read_text(path: pathlib.Path, decrypted: Decrypted) -> str:
     try:
-        return path.read_text(encoding="utf-8-sig")
+        return decrypted(path).read_text(encoding="utf-8-sig")
     except UnicodeDecodeError:
         raise Failure(f"the file is not UTF-8 text ({path})") from None
 
@@ -29,15 +32,17 @@ class Node:
 
 
 class Folder:
-    def __init__(self, path: pathlib.Path) -> None:
+    def __init__(self, path: pathlib.Path, decrypted: Decrypted) -> None:
         self.path = path
-        self.digest = functools.cache(digest)  # nodes share files, and some are large
+        self.decrypted = functools.cache(decrypted)  # nodes share files, and some are large
+        self.digest = functools.cache(lambda file: digest(self.decrypted(file)))
         if not (path / "nodes").is_dir():
             raise Failure(f"{path} has no folder `nodes`; use the inventory in the folder that `headroom init` wrote")
         self.shared = files_in(path / "shared")
         self.check_shared()
         shared_file = self.shared.pop(NODE_FILE, None)
-        self.shared_settings = node_file.parse(read_text(shared_file), str(shared_file)) if shared_file else {}
+        shared_text = read_text(shared_file, decrypted) if shared_file else ""
+        self.shared_settings = node_file.parse(shared_text, str(shared_file))
         for key in node_file.flatten(self.shared_settings):
             if key in ("node.name", "node.region") or key.startswith("advertise."):
                 raise Failure(f"{key} belongs to one node, and cannot be shared ({shared_file})")
@@ -54,7 +59,7 @@ class Folder:
 
     def read_node(self, name: str) -> Node:
         folder = self.path / "nodes" / name
-        text = read_text(folder / NODE_FILE)
+        text = read_text(folder / NODE_FILE, self.decrypted)
         settings = node_file.merge(node_file.parse(text, str(folder / NODE_FILE)), self.shared_settings)
         if self.shared_settings:
             text = (f"# Written by the playbook, from nodes/{name}/node.yaml and shared/node.yaml of the cluster's "
@@ -91,7 +96,7 @@ class Folder:
         for file in node_file.paths(node.settings, ".*"):
             if file.startswith("/etc/headroom/"):
                 raise Failure(f"write {file} without /etc/headroom/, so that the new file is checked ({where})")
-        answer = run_config_check(node, where, variables)
+        answer = run_config_check(node, where, variables, self.decrypted)
         if answer["node"] != node.name:
             raise Failure(f"node.name is {answer['node']}, but the node's folder is {node.name} ({where})")
         for file in node_file.credentials(node.settings):
@@ -99,7 +104,7 @@ class Folder:
                 raise Failure(f"{file} is neither in {self.path}/shared nor in the node's folder ({where})")
         tokens, token = (node.sources.get(file)
                          for file in (node_file.path(node.settings, "auth.tokens_file"), PROFILE_TOKEN))
-        if tokens and token and not is_admin_token(token, tokens):
+        if tokens and token and not is_admin_token(self.decrypted(token), self.decrypted(tokens)):
             raise Failure(f"{token} is no admin token of {tokens}. The playbook needs it to ask the nodes.")
         notes: list[str] = answer.get("notes", [])
         for note in notes:
@@ -121,6 +126,7 @@ class Folder:
 
     def wanted(self) -> list[Wanted]:
         package, version = self.package()
+        package_digest = digest(package) if package else ""
         region_of = {node.name: node_file.flatten(node.settings)["node.region"] for node in self.nodes}
         addresses = {}
         for node in self.nodes:
@@ -131,17 +137,17 @@ class Folder:
                        sources={name: str(path) for name, path in node.sources.items()},
                        digests={name: self.digest(path) for name, path in node.sources.items()} |
                        {NODE_FILE: hashlib.sha256(node.text.encode()).hexdigest()},
-                       package=package, package_digest=self.digest(package) if package else "", version=version)
+                       package=package, package_digest=package_digest, version=version)
                 for node in self.nodes]
 
 
-def run_config_check(node: Node, where: str, variables: dict[str, str]) -> Settings:
+def run_config_check(node: Node, where: str, variables: dict[str, str], decrypted: Decrypted) -> Settings:
     """Checks the node's files together, in a temporary folder. An error names the file in the cluster's folder."""
     with tempfile.TemporaryDirectory(prefix="headroom-") as temporary:
         folder = pathlib.Path(temporary)
         for name, source in node.sources.items():
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
-            (folder / name).symlink_to(source.absolute())
+            (folder / name).symlink_to(decrypted(source).absolute())
         settings = node.settings
         if node_file.path(settings, "node.data"):  # the workstation may have another node's store there
             settings = node_file.merge(settings, {"node": {"data": str(folder / ".data")}})
@@ -160,9 +166,10 @@ def run_config_check(node: Node, where: str, variables: dict[str, str]) -> Setti
     raise Failure(re.sub(rf"{re.escape(temporary)}/([^:)]+)(?::(\d+):\d+)?", find_source, done.stderr.strip()))
 
 
-def check(path: pathlib.Path, machines: dict[str, str], variables: dict[str, str]) -> tuple[list[Wanted], list[str]]:
+def check(path: pathlib.Path, machines: dict[str, str], variables: dict[str, str],
+          decrypted: Decrypted) -> tuple[list[Wanted], list[str]]:
     """`machines` has the inventory's host for each node. Returns what each node is to get, and the notes on it."""
-    folder = Folder(path)
+    folder = Folder(path, decrypted)
     folder.check_inventory(machines)
     notes = [note for node in folder.nodes for note in folder.check_node(node, variables)]
     return folder.wanted(), list(dict.fromkeys(notes))

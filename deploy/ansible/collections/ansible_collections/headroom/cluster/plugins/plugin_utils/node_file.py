@@ -110,6 +110,15 @@ def path(settings: Settings, key: str) -> str:
     return next(iter(paths(settings, re.escape(key))), "")
 
 
+def weights(settings: Settings) -> dict[str, str]:
+    """The weight of each region, with a node's defaults."""
+    regions = settings.get("regions")
+    if not isinstance(regions, dict):
+        return {str(flatten(settings).get("node.region")): "1"}
+    flat = flatten(regions)
+    return {name: str(flat.get(f"{name}.weight") or "1") for name in regions}
+
+
 def credentials(settings: Settings) -> list[str]:
     return paths(settings, r"cluster\.(secret_file|auth_key_files|tls\.(ca|certificate|key))|auth\.tokens_file|"
                            r"tls\.\w+\.(certificate|key|client_ca)")

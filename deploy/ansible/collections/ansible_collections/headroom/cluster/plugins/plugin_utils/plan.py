@@ -2,7 +2,7 @@
 import dataclasses
 from typing import Literal
 
-from ..module_utils.common import NODE_FILE, PROFILE_TOKEN, Failure
+from ..module_utils.common import NODE_FILE, PROFILE_TOKEN, Failure, View
 from . import node_file, risks
 from .node_file import Settings
 
@@ -16,7 +16,7 @@ class Wanted:
     peers: dict[str, str]  # the RPC address of each node of the region
     node_file: str  # its text
     sources: dict[str, str]  # where the workstation has each other file
-    digests: dict[str, str]  # of all files, when they were checked
+    digests: dict[str, str]  # of all files after decryption, when they were checked
     package: str  # empty: the machine keeps the one that it has
     package_digest: str
     version: str
@@ -40,6 +40,7 @@ class Machine:
     is_reloaded: bool
     is_restarting: bool
     runs_replaced_program: bool
+    view: View | None = None
 
 
 @dataclasses.dataclass
@@ -64,6 +65,11 @@ class Plan:
     risks: list[str] = dataclasses.field(default_factory=list)  # of lost counts or limits; they need consent
     reloads_with: list[str] = dataclasses.field(default_factory=list)  # the running nodes that need its new limits
     obstacles: list[str] = dataclasses.field(default_factory=list)  # to a restart in its region
+    old_weights: dict[str, str] = dataclasses.field(default_factory=dict)  # by region; empty if it has never run
+    view: View | None = None
+
+    def is_running(self) -> bool:
+        return self.action not in ("start", "resume")
 
 
 def check_identity(wanted: Wanted, machine: Machine, old: Settings) -> None:
@@ -136,11 +142,13 @@ def make_plan(wanted: Wanted, machine: Machine) -> Plan:
     if machine.is_ready:
         check_keys(wanted, machine, old, new)
 
-    plan = Plan(wanted.name, wanted.region, installs=needs_package(wanted, machine))
+    plan = Plan(wanted.name, wanted.region, installs=needs_package(wanted, machine), view=machine.view)
     if plan.installs:
         plan.package_change = f"{machine.version} -> {wanted.version}" if machine.version else wanted.version
     if old:
         plan.settings = node_file.differences(old, new)
+    if old and (machine.has_store or machine.is_ready):
+        plan.old_weights = node_file.weights(old)
     plan.risks = find_risks(wanted, machine, old, new)
     plan.switches_limits = switches_limits(wanted, machine, old, new)
 
