@@ -48,6 +48,7 @@ nav:
           - operate/runbook/limits.md
           - operate/runbook/rollback.md
           - operate/runbook/nodes.md
+          - operate/runbook/virtual-machines.md
           - operate/runbook/regions.md
           - operate/runbook/memory.md
           - operate/runbook/overload.md
