@@ -24,6 +24,9 @@ const char *const hr_transfer_names[HR_TRANSFER_COPY + 1] = {"", "handover", "me
 
 bool hr_strike_find(struct hr_span name, enum hr_sim_fault_kind *ret_strike)
 {
+    if (hr_span_equal(name, HR_SPAN("kill"))) { /* as scenarios call it */
+        name = HR_SPAN("crash");
+    }
     for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         if (hr_span_equal(hr_span_of(hr_strike_forms[strike].name), name)) {
             *ret_strike = strike;

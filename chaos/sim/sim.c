@@ -30,7 +30,7 @@ struct hr_sim_phases hr_sim_phases(hr_ns lasts_ns)
     return (struct hr_sim_phases){hr_min(calm, max), lasts_ns - hr_min(heals, max)};
 }
 
-static struct hr_sim_phases phases_of(const struct hr_schedule *schedule)
+struct hr_sim_phases hr_sim_phases_of(const struct hr_schedule *schedule)
 {
     struct hr_sim_phases phases = {INT64_MAX, schedule->count > 0 ? 0 : INT64_MAX};
     for (uint32_t i = 0; i < schedule->count; i++) {
@@ -887,7 +887,7 @@ static bool run_expanded(const struct hr_sim_options *options, struct hr_schedul
     sim->schedule = schedule;
     sim->outcome = ret_outcome;
     sim->ends_at = options->lasts_ns;
-    sim->phases = phases_of(schedule);
+    sim->phases = hr_sim_phases_of(schedule);
     sim->slot_ns = options->lasts_ns / HR_SIM_SLOTS + 1;
     sim->node_count = options->shape.regions * options->shape.nodes;
     sim->err = init(sim, ret_problem);

@@ -63,6 +63,7 @@ struct hr_sim_phases {
     hr_ns faults_from, healed_from;
 };
 struct hr_sim_phases hr_sim_phases(hr_ns lasts_ns);
+struct hr_sim_phases hr_sim_phases_of(const struct hr_schedule *schedule); /* both INT64_MAX if it is empty */
 
 /* A run is cut into so many slots for its timelines. */
 #define HR_SIM_SLOTS 240
