@@ -49,6 +49,7 @@ void hr_comparison_add(struct hr_comparison *sum, const struct hr_comparison *pa
     sum->wrongly_admitted += part->wrongly_admitted;
     sum->wrongly_denied += part->wrongly_denied;
     sum->denied_under_85 += part->denied_under_85;
+    sum->unanswered += part->unanswered;
 }
 
 struct hr_comparison hr_comparison_total(const struct hr_comparison phases[HR_PHASE_COUNT])
@@ -75,6 +76,7 @@ bool hr_comparisons_add(struct hr_comparisons *sum, const struct hr_limit_compar
     sum->limits[i].algorithm = part->algorithm;
     sum->limits[i].is_shadow = part->is_shadow && (i == sum->limit_count || sum->limits[i].is_shadow);
     sum->limits[i].is_unshared = part->is_unshared && (i == sum->limit_count || sum->limits[i].is_unshared);
+    sum->limits[i].is_untested = part->is_untested && (i == sum->limit_count || sum->limits[i].is_untested);
     sum->limit_count += i == sum->limit_count;
     sum->limits[i].was_exhausted |= part->was_exhausted;
     memcpy(sum->limits[i].name, part->name, sizeof(part->name));
@@ -82,6 +84,15 @@ bool hr_comparisons_add(struct hr_comparisons *sum, const struct hr_limit_compar
         hr_comparison_add(&sum->limits[i].phases[phase], &part->phases[phase]);
     }
     return true;
+}
+
+uint32_t hr_comparisons_untested(const struct hr_comparisons *comparisons)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < comparisons->limit_count; i++) {
+        count += comparisons->limits[i].is_untested;
+    }
+    return count;
 }
 
 void hr_comparisons_deinit(struct hr_comparisons *comparisons)
@@ -117,6 +128,7 @@ static void copy_limit(struct hr_central *central, uint32_t index)
     }
     central->results->limits[index].algorithm = limit->rule.algorithm;
     central->results->limits[index].is_shadow = limit->mode == HR_SHADOW;
+    central->results->limits[index].is_untested = limit->mode != HR_SHADOW;
     central->results->limits[index].is_unshared =
         limit->scope == HR_SCOPE_GLOBAL && (central->config.regions == 1 || central->config.is_standalone);
     memcpy(central->results->limits[index].name, limit->name.at, limit->name.bytes);
@@ -240,6 +252,25 @@ static bool decide(struct hr_central *central, struct hr_central_event event, st
         (void)hr_limiter_release_serial(limiter_of(central, CENTRAL, event), request.serial, event.now);
     }
     return true;
+}
+
+void hr_central_note_unanswered(struct hr_central *central, struct hr_central_event event, struct hr_request request,
+                                uint64_t count)
+{
+    struct hr_attribute attributes[HR_ATTRIBUTES_MAX];
+    struct hr_decision *decision = &central->decisions[CENTRAL];
+    enum hr_phase phase = hr_phase_at(central->config.timing, event.at);
+    central->results->all[phase].unanswered += count;
+    request.peek = true;
+    if (!add_region(&request, event.region, attributes) ||
+        hr_limiter_check(limiter_of(central, CENTRAL, event), &request, event.now, decision) != HR_OK) {
+        return;
+    }
+    for (const struct hr_row *row = decision->rows; row < decision->rows + decision->row_count; row++) {
+        if (hr_row_mode(row) == row->limit->mode) {
+            central->results->limits[row->limit - central->limits].phases[phase].unanswered += count;
+        }
+    }
 }
 
 void hr_central_adjust(struct hr_central *central, struct hr_central_event event, struct hr_request request,
@@ -420,6 +451,13 @@ static bool is_behind(const struct hr_central *central, struct hr_central_event 
     return is;
 }
 
+/* True if a request for which the limit has no room puts it to the test. Standalone regions test no global limit. */
+static bool is_test(const struct hr_central *central, const struct hr_limit_comparison *limit, enum hr_phase phase)
+{
+    bool has_faults = central->config.timing.faults_from != INT64_MAX;
+    return (phase == HR_PHASE_FAULTS || !has_faults) && !(limit->is_unshared && central->config.regions > 1);
+}
+
 struct hr_central_verdict hr_central_compare(struct hr_central *central, struct hr_central_event event,
                                              struct hr_request request, const struct hr_response_decision *told)
 {
@@ -442,6 +480,7 @@ struct hr_central_verdict hr_central_compare(struct hr_central *central, struct 
         limit->was_shadow |= hr_row_mode(row) == HR_SHADOW;
         if (hr_row_mode(row) == row->limit->mode) {
             limit->was_exhausted |= !row->allowed;
+            limit->is_untested &= row->allowed || !is_test(central, limit, phase);
             count_request(&limit->phases[phase], told->allowed, decision->allowed);
         }
         if (hr_row_mode(row) == HR_ENFORCE) {

@@ -45,6 +45,7 @@ struct hr_comparison {
     uint64_t central_admitted;
     uint64_t wrongly_admitted, wrongly_denied;
     uint64_t denied_under_85; /* denied although the counter had never been above 85 % of its limit */
+    uint64_t unanswered;      /* got an error or no answer, and so are not among the decided */
 };
 
 void hr_comparison_add(struct hr_comparison *sum, const struct hr_comparison *part);
@@ -69,6 +70,7 @@ struct hr_limit_comparison {
     bool is_unshared;   /* it is global, but the cluster has one region or only standalone nodes */
     bool was_shadow;    /* for some request */
     bool was_exhausted; /* it had no room for a request in the central limiter */
+    bool is_untested;   /* it is enforced, but was not exhausted during the faults, or without faults at any time */
     bool has_no_model;  /* set by the simulator: the invariants leave out some of its counters */
     struct hr_chart_slot *slots;
 };
@@ -84,6 +86,8 @@ struct hr_comparisons {
 /* Adds a limit's counts to those of the limit with its name, which is appended if it is new. False: no memory, or there
  * are HR_LIMITS_MAX. */
 HR_MUST bool hr_comparisons_add(struct hr_comparisons *sum, const struct hr_limit_comparison *part);
+
+uint32_t hr_comparisons_untested(const struct hr_comparisons *comparisons);
 
 void hr_comparisons_deinit(struct hr_comparisons *comparisons);
 
@@ -118,6 +122,10 @@ struct hr_central_verdict {
 /* Decides the request, and compares the result with the cluster's decision. */
 struct hr_central_verdict hr_central_compare(struct hr_central *central, struct hr_central_event event,
                                              struct hr_request request, const struct hr_response_decision *told);
+
+/* Counts `count` such requests as unanswered, for each limit that applies. They are charged nowhere. */
+void hr_central_note_unanswered(struct hr_central *central, struct hr_central_event event, struct hr_request request,
+                                uint64_t count);
 
 /* Carries out a charge, refund, reset or report that the cluster has answered. */
 void hr_central_adjust(struct hr_central *central, struct hr_central_event event, struct hr_request request,

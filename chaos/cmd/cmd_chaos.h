@@ -16,7 +16,7 @@ struct hr_chaos_options {
     struct hr_input_format format;
     struct hr_scenario_cluster cluster;
     uint64_t lasts_ns;
-    bool is_json;
+    bool is_json, is_strict;
 };
 
 /* hr_options_parse with a command's own table and the shared options. */

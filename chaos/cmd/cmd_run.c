@@ -2,9 +2,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "chaos/cmd/cmd_chaos.h"
 #include "chaos/live/run.h"
 #include "chaos/report/page.h"
+#include "chaos/sim/sim.h"
 
 static const struct hr_help help = {
     .before =
@@ -19,11 +21,13 @@ static const struct hr_help help = {
 };
 
 #define SECONDS_MAX 3600
+#define AFTER_SCHEDULE_NS (10 * HR_NS_PER_S)
 
 struct options {
     struct hr_chaos_options shared;
     uint64_t seconds; /* the same as --lasts */
-    const char *data;
+    uint64_t rps;
+    const char *data, *schedule_path;
     bool is_print, is_netns, is_faketime;
 };
 
@@ -51,35 +55,62 @@ static struct hr_limits_file *read_limits(const struct hr_run *run, struct hr_pr
                                     : hr_limits_file_parse(hr_span_of(text), run->scenario.name, ret_problem);
 }
 
-static bool read_scenario(struct hr_run *run, const char *name, const struct hr_chaos_options *options,
-                          struct hr_problem *ret_problem)
+/* A NULL name is the scenario around a schedule. */
+static struct hr_doc *open_scenario(const char *name, struct hr_problem *ret_problem)
 {
+    if (name == NULL) {
+        return hr_doc_parse(HR_SPAN("{name: schedule, about: the faults of a schedule, expect: {heals: 30s}}"), "",
+                            ret_problem);
+    }
     const struct hr_scenario_text *text = find_text(name);
-    struct hr_doc *doc = text != NULL ? hr_doc_parse(text->text, name, ret_problem) : hr_doc_load(name, ret_problem);
-    if (!hr_scenario_read(doc, &options->cluster, &run->scenario, ret_problem)) {
-        return false;
-    }
-    if (options->limits_path != NULL || options->requests_path != NULL) {
-        run->scenario.ledger = HR_SCENARIO_LEDGER_NONE; /* it counts only the scenario's own requests */
-    }
-    if (options->lasts_ns > 0) {
-        hr_scenario_scale(&run->scenario, (hr_ns)options->lasts_ns);
-    }
-    return hr_local_plan_init(&run->local.plan, run->scenario.regions, run->scenario.nodes_each, ret_problem);
+    return text != NULL ? hr_doc_parse(text->text, name, ret_problem) : hr_doc_load(name, ret_problem);
 }
 
-/* The scenario's load is the most that a generated traffic may send. */
+/* A schedule's times are not scaled. Without --lasts the run is long enough for them. */
+static bool read_schedule(struct hr_run *run, const struct options *options, struct hr_problem *ret_problem)
+{
+    hr_ns end = 0;
+    if (!hr_scenario_load_schedule(&run->scenario, options->schedule_path, run->local.plan.region_count, &end,
+                                   ret_problem)) {
+        return false;
+    }
+    if (options->shared.lasts_ns == 0) {
+        run->scenario.lasts = hr_min(hr_max(run->scenario.lasts, end + AFTER_SCHEDULE_NS), HR_SCENARIO_LASTS_NS_MAX);
+    }
+    return true;
+}
+
+static bool read_scenario(struct hr_run *run, const char *name, const struct options *options,
+                          struct hr_problem *ret_problem)
+{
+    const struct hr_chaos_options *shared = &options->shared;
+    struct hr_local_plan *plan = &run->local.plan;
+    if (!hr_scenario_read(open_scenario(name, ret_problem), &shared->cluster, &run->scenario, ret_problem) ||
+        !hr_local_plan_init(plan, run->scenario.regions, run->scenario.nodes_each, ret_problem)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < plan->region_count; i++) {
+        hr_sim_name_region(i, plan->regions[i]);
+    }
+
+    if (shared->limits_path != NULL || shared->requests_path != NULL) {
+        run->scenario.ledger = HR_SCENARIO_LEDGER_NONE; /* it counts only the scenario's own requests */
+    }
+    if (shared->lasts_ns > 0) {
+        hr_scenario_scale(&run->scenario, (hr_ns)shared->lasts_ns);
+    }
+    if (options->rps > 0) {
+        run->scenario.load_per_second = hr_max(options->rps / plan->region_count, UINT64_C(1));
+    }
+    return options->schedule_path == NULL || read_schedule(run, options, ret_problem);
+}
+
 static bool make_traffic(struct hr_run *run, const struct hr_chaos_options *options, struct hr_traffic *traffic,
                          struct hr_problem *ret_problem)
 {
-    uint32_t regions = run->local.plan.region_count;
-    const struct hr_traffic_plan plan = {run->limits, run->scenario.lasts, regions,
-                                         run->scenario.load_per_second * regions, .seed = 1};
+    const struct hr_traffic_plan plan = hr_run_traffic_plan(run);
     if (options->limits_path == NULL && options->requests_path == NULL) {
         return true;
-    }
-    for (uint32_t i = 0; i < regions; i++) {
-        hr_sim_name_region(i, run->local.plan.regions[i]);
     }
     run->traffic = traffic;
     return options->requests_path != NULL
@@ -113,14 +144,15 @@ static int tell(const struct hr_run *run, const struct hr_chaos_options *options
     if (options->report_path != NULL && !hr_page_write(options->report_path, put_page, run, &problem)) {
         return hr_cmd_fail(&problem);
     }
-    return status;
+    return options->is_strict && hr_comparisons_untested(&run->central.results) > 0 ? HR_EXIT_FAILED : status;
 }
 
 static void write_command(const char *name, const struct options *options, char text[HR_CHAOS_COMMAND_BYTES])
 {
     const struct hr_chaos_options *shared = &options->shared;
     bool is_whole = shared->lasts_ns % HR_NS_PER_S == 0;
-    char lasts[32], nodes[32];
+    char lasts[32], nodes[32], rps[32];
+    (void)snprintf(rps, sizeof(rps), "%u", (unsigned)options->rps);
     (void)snprintf(lasts, sizeof(lasts), is_whole ? "%u" : "%ums",
                    (unsigned)(shared->lasts_ns / (uint64_t)(is_whole ? HR_NS_PER_S : HR_NS_PER_MS)));
     (void)snprintf(nodes, sizeof(nodes), "%u", (unsigned)shared->cluster.nodes_each);
@@ -129,6 +161,8 @@ static void write_command(const char *name, const struct options *options, char 
     hr_chaos_append(text, is_whole ? "--seconds " : "--lasts ", shared->lasts_ns > 0 ? lasts : NULL);
     hr_chaos_append(text, "--regions ", shared->cluster.regions[0] != '\0' ? shared->cluster.regions : NULL);
     hr_chaos_append(text, "--nodes ", shared->cluster.nodes_each > 0 ? nodes : NULL);
+    hr_chaos_append(text, "--rps ", options->rps > 0 ? rps : NULL);
+    hr_chaos_append(text, "--schedule ", options->schedule_path);
     hr_chaos_append_files(text, shared);
     hr_chaos_append(text, "", options->is_netns ? "--netns" : NULL);
     hr_chaos_append(text, "", options->is_faketime ? "--faketime" : NULL);
@@ -147,8 +181,7 @@ static int run(const char *name, const struct options *options)
     run.is_quiet = options->shared.is_json;
     run.net.is_own = options->is_netns;
     run.is_faketime = options->is_faketime;
-    struct hr_limits_file *limits =
-        read_scenario(&run, name, &options->shared, &problem) ? read_limits(&run, &problem) : NULL;
+    struct hr_limits_file *limits = read_scenario(&run, name, options, &problem) ? read_limits(&run, &problem) : NULL;
     run.limits = limits;
     bool is_ready = limits != NULL && make_traffic(&run, &options->shared, &traffic, &problem);
     int status = is_ready ? hr_run(&run) : hr_cmd_fail(&problem);
@@ -168,6 +201,10 @@ int hr_chaos_run(int argc, char **argv)
     const struct hr_option table[] = {
         {"seconds", "N", "the same as --lasts, which scales the scenario and its faults", .number = &options.seconds,
          .min = 1, .max = SECONDS_MAX},
+        {"schedule", "FILE", "inject the faults in FILE, a schedule as for sim, instead of the scenario's",
+         .text = &options.schedule_path},
+        {"rps", "N", "requests per second, over all regions; with --limits the most", .number = &options.rps, .min = 1,
+         .max = HR_SIM_RPS_MAX},
         {"data", "DIR",
          "keep the nodes' files and logs in DIR (default: a temporary folder, removed if every check holds)",
          .text = &options.data},
@@ -179,20 +216,27 @@ int hr_chaos_run(int argc, char **argv)
         /* Released abbreviations, which newer options would make ambiguous. */
         {"r", "FILE", "", .text = &options.shared.report_path},
         {"re", "FILE", "", .text = &options.shared.report_path},
+        {"s", "N", "", .number = &options.seconds, .min = 1, .max = SECONDS_MAX},
         {"n", NULL, "", .flag = &options.is_netns},
         {"f", NULL, "", .flag = &options.is_faketime},
         {0},
     };
     const struct hr_operands operands = hr_chaos_parse(argc, argv, &help, table, &options.shared);
-    const char *name = operands.count > 0 ? operands.at[0] : options.shared.limits_path != NULL ? "partition" : NULL;
+    const char *name = operands.count > 0 ? operands.at[0] : NULL;
+    if (name == NULL && options.shared.limits_path != NULL && options.schedule_path == NULL) {
+        name = "partition";
+    }
     if (options.seconds > 0) {
         options.shared.lasts_ns = options.seconds * HR_NS_PER_S;
     }
-    if (operands.count > 1 || name == NULL) {
+    if (operands.count > 1 || (name == NULL && (options.schedule_path == NULL || options.is_print))) {
         return hr_cmd_usage("run takes one SCENARIO");
     }
     if (options.shared.lasts_ns > HR_SCENARIO_LASTS_NS_MAX) {
         return hr_cmd_usage("--lasts must be 1h at most");
+    }
+    if (options.rps > 0 && options.shared.requests_path != NULL) {
+        return hr_cmd_usage("--requests replaces --rps");
     }
     return options.is_print ? print_text(name) : run(name, &options);
 }

@@ -68,7 +68,7 @@ struct wishes {
     enum workload workload;
     enum clocks clocks;
     enum hr_layout layout;
-    bool no_shrink, has_operator;
+    bool no_shrink, has_operator, has_plain_load;
     const char *faults; /* as given */
 };
 
@@ -85,7 +85,7 @@ struct run {
     struct hr_traffic traffic;
     struct hr_comparisons sum;
     struct hr_bill_tally usage;
-    uint64_t passed, failed, unanswered;
+    uint64_t passed, failed, incomplete, unanswered;
     uint64_t checked[HR_CHECK_COUNT];
     uint64_t strikes[HR_STRIKE_COUNT];
     hr_ns simulated_ns;
@@ -253,7 +253,7 @@ static int parse(int argc, char **argv, struct wishes *wishes)
         {"quotas", NULL, "use built-in limits with regional, loose and strict quotas", .choice = &wishes->builtin,
          .chosen = QUOTAS},
         {"workload", "NAME",
-         "fitted (default with --limits): honest and abusive keys at cost 1\n"
+         "fitted (default with --limits): honest and abusive keys\n"
          "mixed (default otherwise, or with --keys): any key anywhere, varying costs\n"
          "customers: 90 % stay in one region, 8 % roam, 2 % abuse all regions\n"
          "moving: the same, but they leave a region that is down or cut off",
@@ -272,6 +272,9 @@ static int parse(int argc, char **argv, struct wishes *wishes)
          .must = "be none, or faults from headroom-chaos list with commas between them"},
         {"operator", NULL, "add operator actions: those that --faults names, or else all kinds",
          .flag = &wishes->has_operator},
+        {"unit-costs", NULL, "fitted workload: raise no cost for a large limit, and time no key for the faults",
+         .flag = &wishes->has_plain_load},
+        {"st", "TIME", "", .parse = parse_start, .to = &wishes->start_ns, .must = "be a date or a time"}, /* released */
         {"no-shrink", NULL, "do not minimise the fault schedule of a failed run", .flag = &wishes->no_shrink},
 #ifdef HEADROOM_DEFECTS
         {"defect", "NAME", "put this defect into every node", .parse = parse_defect,
@@ -388,12 +391,18 @@ static bool make_schedule(struct run *run, const struct hr_sim_options *options,
     return !has_region_faults(&run->wishes, options) || hr_region_faults_draw(ret_schedule, &wish) == HR_OK;
 }
 
-static bool make_traffic(struct run *run, const struct hr_sim_options *options)
+static bool make_traffic(struct run *run, const struct hr_sim_options *options, const struct hr_schedule *schedule)
 {
-    const struct hr_traffic_plan plan = {run->limits, options->lasts_ns - SILENT_NS, options->shape.regions,
-                                         options->rps, options->seed};
+    struct hr_traffic_plan plan = {run->limits, options->lasts_ns - SILENT_NS, options->shape.regions, options->rps,
+                                   .seed = options->seed};
     if (run->wishes.workload != FITTED) {
         return true;
+    }
+    plan.has_unit_costs = run->wishes.has_plain_load;
+    if (schedule->count > 0 && !run->wishes.has_plain_load) {
+        const struct hr_sim_phases phases = hr_sim_phases_of(schedule);
+        plan.faults_from = phases.faults_from - HR_SIM_TRAFFIC_FROM_NS;
+        plan.faults_until = phases.healed_from - HR_SIM_TRAFFIC_FROM_NS;
     }
     hr_traffic_deinit(&run->traffic);
     return hr_traffic_fit(&run->traffic, &plan, &run->problem);
@@ -431,6 +440,7 @@ static void write_command(const struct run *run, const struct hr_sim_options *op
     hr_chaos_append(text, "--faults ", wishes->faults);
     hr_chaos_append(text, "", options->has_operator ? "--operator" : NULL);
     hr_chaos_append(text, "", options->has_all_ids ? "--ids" : NULL);
+    hr_chaos_append(text, "", wishes->has_plain_load ? "--unit-costs" : NULL);
     hr_chaos_append(text, "--schedule ", wishes->schedule_path);
 }
 
@@ -459,6 +469,7 @@ static bool add_to_sum(struct run *run, const struct hr_sim_told *told)
     bool has_failed = told->outcome->first != HR_CHECK_COUNT;
     run->failed += has_failed;
     run->passed += !has_failed;
+    run->incomplete += hr_comparisons_untested(&told->outcome->central) > 0;
     run->simulated_ns += told->options->lasts_ns;
     for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         run->strikes[strike] += told->outcome->strikes[strike];
@@ -499,7 +510,8 @@ static bool run_seed(struct run *run, uint64_t seed, bool is_last)
     draw_start(&run->wishes, &options);
     bool is_good = make_schedule(run, &options, &schedule);
     options.has_operator |= hr_schedule_has_actions(&schedule);
-    is_good = is_good && make_traffic(run, &options) && hr_sim_run(&options, &schedule, false, &outcome, &run->problem);
+    is_good = is_good && make_traffic(run, &options, &schedule) &&
+              hr_sim_run(&options, &schedule, false, &outcome, &run->problem);
     if (is_good) {
         write_command(run, &options, command);
         const char *limits = run->wishes.shared.limits_path == NULL ? builtins[run->wishes.builtin].name
@@ -559,6 +571,9 @@ static void print_sum(const struct run *run)
     (void)fputs("\nall seeds together:\n", stdout);
     hr_sim_print_sum(&run->sum, run->unanswered, run->checked, stdout);
     hr_sim_print_usage(&run->usage, stdout);
+    if (run->incomplete > 0) {
+        (void)printf("%" PRIu64 " seeds left a limit untested\n", run->incomplete);
+    }
     (void)printf("%" PRIu64 " seeds passed, %" PRIu64 " failed; faults never injected:", run->passed, run->failed);
     bool struck_all = true;
     for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
@@ -586,7 +601,7 @@ int hr_chaos_sim(int argc, char **argv)
     if (is_good) {
         print_sum(&run);
         print_speed(&run, began_at);
-        status = run.failed > 0 ? HR_EXIT_FAILED : HR_EXIT_DONE;
+        status = run.failed > 0 || (run.wishes.shared.is_strict && run.incomplete > 0) ? HR_EXIT_FAILED : HR_EXIT_DONE;
     } else {
         status = hr_cmd_fail(&run.problem);
     }

@@ -367,6 +367,7 @@ static int strike_all(struct hr_run *run)
         }
         hr_run_masked_look(run, i);
         status = strike(run, &run->strikes[i]);
+        run->done_at[i] = hr_run_load_elapsed(run->load);
     }
     return status;
 }
@@ -411,7 +412,8 @@ static int run_loaded(struct hr_run *run)
                                     .per_second = run->scenario.load_per_second,
                                     .wants_detail = run->scenario.is_masked,
                                     .timing = hr_run_timing(run)};
-    if (!hr_run_central_open(run, &plan, &problem) || !hr_run_masked_open(run, &problem)) {
+    if (!hr_run_central_open(run, &plan, &problem) || !hr_run_masked_open(run, &problem) ||
+        !hr_run_bounds_open(run, &problem)) {
         return hr_cmd_fail(&problem);
     }
     run->load = hr_run_load_start(&plan, &problem);
@@ -448,7 +450,20 @@ static int run_cluster(struct hr_run *run)
     return status;
 }
 
-static bool has_held(const struct hr_run *run)
+struct hr_traffic_plan hr_run_traffic_plan(const struct hr_run *run)
+{
+    static struct hr_strike_plan strikes[HR_SCENARIO_STRIKES_MAX];
+    uint32_t regions = run->local.plan.region_count, count = hr_scenario_strikes(&run->scenario, strikes);
+    struct hr_traffic_plan plan = {run->limits, run->scenario.lasts, regions, run->scenario.load_per_second * regions,
+                                   .seed = 1};
+    if (count > 0) {
+        plan.faults_from = strikes[0].at;
+        plan.faults_until = strikes[count - 1].at;
+    }
+    return plan;
+}
+
+bool hr_run_has_held(const struct hr_run *run)
 {
     for (uint32_t i = 0; i < run->check_count; i++) {
         if (!run->checks[i].is_held) {
@@ -465,9 +480,12 @@ int hr_run(struct hr_run *run)
         status = run_cluster(run);
     }
     if (status == HR_EXIT_DONE) {
+        hr_run_central_count_unanswered(run);
+        hr_run_bounds_judge(run);
         hr_run_judge(run);
-        status = has_held(run) ? HR_EXIT_DONE : HR_EXIT_FAILED;
+        status = hr_run_has_held(run) ? HR_EXIT_DONE : HR_EXIT_FAILED;
     }
+    hr_run_bounds_close(run);
     hr_run_masked_close(run);
     hr_run_central_close(run);
     hr_run_disks_close(run);

@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "chaos/live/packets.h"
+#include "chaos/live/run_bounds.h"
 #include "chaos/live/run_flood.h"
 #include "chaos/live/run_gossip.h"
 #include "chaos/live/run_load.h"
@@ -57,6 +58,7 @@ struct hr_run_central {
     struct hr_rng rng;
     struct hr_clock clock; /* as the nodes have it */
     struct hr_comparisons results;
+    uint32_t (*pending)[HR_PHASE_COUNT]; /* of each key: requests that were due, and have no decision */
 };
 
 struct hr_run_starve {
@@ -89,6 +91,7 @@ struct hr_run {
     struct hr_run_load *load;
     struct hr_run_central central;
     struct hr_run_masked masked;
+    struct hr_run_bounds bounds;
     struct hr_run_floods floods;
     bool is_in_force[HR_SCENARIO_FAULTS_MAX]; /* of each fault of the network */
     uint32_t strike_count;
@@ -97,6 +100,7 @@ struct hr_run {
         uint32_t node; /* node_count: of none */
         hr_ns at;
     } struck[HR_SCENARIO_STRIKES_MAX];                    /* what the strike of that place did */
+    hr_ns done_at[HR_SCENARIO_STRIKES_MAX];               /* when each of `strikes` had been carried out */
     struct hr_run_starve starves[HR_SCENARIO_FAULTS_MAX]; /* of each fault */
     hr_ns starved_until[HR_LOCAL_NODES_MAX];              /* 0: `starve` has not paused it */
     bool is_paused[HR_LOCAL_NODES_MAX];                   /* by `pause` or `abort` */
@@ -112,6 +116,10 @@ struct hr_run {
 /* HR_EXIT_DONE: all checks were held. HR_EXIT_FAILED: not, and run->checks tell which; or it was told to stop, and
  * there are none. HR_EXIT_INVALID, HR_EXIT_UNREACHABLE: it could not be run, and why was printed. */
 int hr_run(struct hr_run *run);
+bool hr_run_has_held(const struct hr_run *run);
+
+/* For a traffic that fits the run's limits and faults. The scenario's load is the most that it may send. */
+struct hr_traffic_plan hr_run_traffic_plan(const struct hr_run *run);
 
 /* (run_disk.c) A disk of HR_RUN_DISK_MIB for each node that the scenario may fill one of: a file system in memory,
  * which only root can mount; else HR_EXIT_UNREACHABLE. Not in its place any more after close. And run->syncs, where
@@ -148,6 +156,7 @@ bool hr_run_starve_until(struct hr_run *run, hr_ns until);
 
 /* (run_central.c) Connects the load's plan to the workload and the central limiter. */
 HR_MUST bool hr_run_central_open(struct hr_run *run, struct hr_run_load_plan *plan, struct hr_problem *ret_problem);
+void hr_run_central_count_unanswered(struct hr_run *run); /* once the load is stopped */
 void hr_run_central_close(struct hr_run *run);
 
 /* The check that the load sends for a key. It may point into `tenant`. */

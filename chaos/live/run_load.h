@@ -48,9 +48,10 @@ struct hr_run_load_plan {
     uint64_t per_second;              /* that rate, in each region, over all its nodes */
     bool wants_detail;                /* answers have a row for each limit, as those of a traffic always do */
     struct hr_timing timing;          /* at its end nothing more is sent, and answers may come for a while */
-    /* Optional, and called on the load's thread. next_key sees every request in the order of their times, sent or not;
-     * without it the key is 0. */
+    /* Optional, and called on the load's thread. next_key and on_due see every request in the order of their times,
+     * sent or not; without next_key the key is 0. */
     uint64_t (*next_key)(void *user, uint32_t node, hr_ns due);
+    void (*on_due)(void *user, uint64_t key, hr_ns due);
     void (*on_outcome)(void *user, const struct hr_run_outcome *outcome);
     void *user;
 };

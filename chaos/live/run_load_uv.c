@@ -34,12 +34,21 @@ static struct hr_run_slot *slot_at(struct hr_run_load *load, uint32_t node, hr_n
     return &load->slots[(size_t)node * load->slot_count + (slot < load->slot_count ? slot : load->slot_count - 1)];
 }
 
+static void offer(struct hr_run_load *load, uint32_t node, uint64_t key, hr_ns due)
+{
+    slot_at(load, node, due)->offered++;
+    if (load->plan.on_due != NULL) {
+        load->plan.on_due(load->plan.user, key, due);
+    }
+}
+
 static uint64_t next_key(void *user, uint32_t node, uint64_t due_ns)
 {
     struct hr_run_load *load = user;
     hr_ns due = (hr_ns)(due_ns - load->start_ns);
-    slot_at(load, node, due)->offered++;
-    return load->plan.next_key != NULL ? load->plan.next_key(load->plan.user, node, due) : 0;
+    uint64_t key = load->plan.next_key != NULL ? load->plan.next_key(load->plan.user, node, due) : 0;
+    offer(load, node, key, due);
+    return key;
 }
 
 static bool next_call(void *user, uint64_t until_ns, struct hr_load_call *ret_call)
@@ -50,9 +59,9 @@ static bool next_call(void *user, uint64_t until_ns, struct hr_load_call *ret_ca
         hr_ns due = hr_player_due(&load->player, region);
         if (due < (hr_ns)(until_ns - load->start_ns)) {
             uint32_t node = region * cluster->nodes_each + load->turns[region]++ % cluster->nodes_each;
-            slot_at(load, node, due)->offered++;
             *ret_call = (struct hr_load_call){
                 .node = node, .key = hr_player_take(&load->player, region), .due_ns = load->start_ns + (uint64_t)due};
+            offer(load, node, ret_call->key, due);
             return true;
         }
     }

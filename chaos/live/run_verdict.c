@@ -396,6 +396,16 @@ static void check_masked(struct hr_run *run)
     }
 }
 
+static void check_bounds(struct hr_run *run)
+{
+    const struct hr_run_bounds *bounds = &run->bounds;
+    struct hr_run_check *check = add_check(run, "bounds", bounds->violated == 0);
+    (void)snprintf(check->bound, sizeof(check->bound), "each limit keeps its guarantee");
+    (void)snprintf(check->measured, sizeof(check->measured), "%u of %u", bounds->judged - bounds->violated,
+                   bounds->judged);
+    (void)snprintf(check->example, sizeof(check->example), "%s", bounds->example);
+}
+
 static void check_healed(struct hr_run *run)
 {
     hr_ns healed = run->healed;
@@ -428,6 +438,9 @@ void hr_run_judge(struct hr_run *run)
     }
     if (run->scenario.is_masked) {
         check_masked(run);
+    }
+    if (run->bounds.judged > 0) {
+        check_bounds(run);
     }
     check_comparison(run);
     if (run->scenario.ledger != HR_SCENARIO_LEDGER_NONE) {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "chaos/check/customers.h"
 #include "chaos/sim/notation.h"
 #include "chaos/sim/schedule.h"
@@ -13,20 +14,28 @@
 
 #define COUNT_OF(array) (uint32_t)(sizeof(array) / sizeof((array)[0]))
 
+/* The scenario's own regions that are replaced by others. */
+struct renames {
+    uint32_t count;
+    char from[HR_LOCAL_REGIONS_MAX][HR_CONFIG_NAME_BYTES_MAX + 1],
+        to[HR_LOCAL_REGIONS_MAX][HR_CONFIG_NAME_BYTES_MAX + 1];
+};
+
 /* What a reader works on. Each read_ function is false with *problem filled in. */
 struct reader {
     const struct hr_doc *doc;
     struct hr_scenario *scenario;
     struct hr_problem *problem;
     struct hr_scenario_cluster cluster;
+    struct renames *renames;
 };
 
-/* A fault's keys: the deeds, in their order, and then its times. */
-enum { AT = HR_LIVE_FAULT_COUNT, FOR, EVERY, UNTIL, FAULT_KEYS };
+/* A fault's keys: the deeds, in their order, then its times, and the simulator's name for `kill`. */
+enum { AT = HR_LIVE_FAULT_COUNT, FOR, EVERY, UNTIL, CRASH, FAULT_KEYS };
 static const char *const fault_keys[FAULT_KEYS] = {
     "cut",        "cut-one-way", "mute",  "deaf",  "dead_flow", "bandwidth", "delay", "loss", "starve",
     "flood",      "kill",        "stop",  "pause", "fill",      "slow",      "abort", "move", "stale_dns",
-    "silent_dns", "step-wall",   "clock", "at",    "for",       "every",     "until"};
+    "silent_dns", "step-wall",   "clock", "at",    "for",       "every",     "until", "crash"};
 static const char *const ledgers[] = {"none", "periodic", "reserved"};
 
 const char *hr_deed_name(enum hr_live_fault_kind deed)
@@ -223,17 +232,48 @@ static bool read_cluster(const struct reader *r, hr_doc_node map)
     return true;
 }
 
+static bool has_region(const struct hr_local_plan *plan, const char *name)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < plan->region_count; i++) {
+        has |= strcmp(plan->regions[i], name) == 0;
+    }
+    return has;
+}
+
+/* Pairs the regions that are only in one of the two, in their order. */
+static void find_renames(const struct hr_local_plan *own, const struct hr_local_plan *given, struct renames *renames)
+{
+    uint32_t gone = 0, added = 0;
+    for (uint32_t i = 0; i < HR_LOCAL_REGIONS_MAX; i++) {
+        if (i < own->region_count && !has_region(given, own->regions[i])) {
+            memcpy(renames->from[gone++], own->regions[i], sizeof(renames->from[0]));
+        }
+        if (i < given->region_count && !has_region(own, given->regions[i])) {
+            memcpy(renames->to[added++], given->regions[i], sizeof(renames->to[0]));
+        }
+    }
+    renames->count = hr_min(gone, added);
+}
+
 /* This comes before the faults, which must name places of the new cluster. */
 static bool replace_cluster(const struct reader *r)
 {
-    static struct hr_local_plan plan;
+    static struct hr_local_plan own, plan;
+    if (!hr_local_plan_init(&own, r->scenario->regions, 1, r->problem)) {
+        return false;
+    }
     if (r->cluster.regions[0] != '\0') {
         (void)snprintf(r->scenario->regions, sizeof(r->scenario->regions), "%s", r->cluster.regions);
     }
     if (r->cluster.nodes_each > 0) {
         r->scenario->nodes_each = (uint32_t)r->cluster.nodes_each;
     }
-    return hr_local_plan_init(&plan, r->scenario->regions, r->scenario->nodes_each, r->problem);
+    if (!hr_local_plan_init(&plan, r->scenario->regions, r->scenario->nodes_each, r->problem)) {
+        return false;
+    }
+    find_renames(&own, &plan, r->renames);
+    return true;
 }
 
 static bool read_cap(const struct reader *r, hr_doc_node map)
@@ -367,6 +407,21 @@ static bool is_node(const struct hr_scenario *scenario, const char *name)
            (dash[1] >= '1' && dash[1] <= '9' && *end == '\0' && number <= scenario->nodes_each);
 }
 
+/* Turns `us` or `us-1` into the same place of the region that replaces `us`. */
+static void rename_place(const struct reader *r, char place[HR_CONFIG_NAME_BYTES_MAX + 1])
+{
+    for (uint32_t i = 0; i < r->renames->count && !is_region(r->scenario, place) && !is_node(r->scenario, place); i++) {
+        char renamed[HR_CONFIG_NAME_BYTES_MAX + 1];
+        size_t bytes = strlen(r->renames->from[i]);
+        bool matches = strncmp(place, r->renames->from[i], bytes) == 0 &&
+                       (place[bytes] == '\0' || place + bytes == strrchr(place, '-'));
+        if (matches &&
+            snprintf(renamed, sizeof(renamed), "%s%s", r->renames->to[i], place + bytes) < (int)sizeof(renamed)) {
+            memcpy(place, renamed, strlen(renamed) + 1);
+        }
+    }
+}
+
 static bool check_subject(const struct reader *r, hr_doc_node node, struct hr_fault_plan *fault)
 {
     hr_ns delay;
@@ -379,6 +434,7 @@ static bool check_subject(const struct reader *r, hr_doc_node node, struct hr_fa
     if (fault->deed == HR_LIVE_FAULT_LOSS) {
         return read_percent(r, node, "loss", &fault->loss_ppm);
     }
+    rename_place(r, fault->subject);
     if (is_region(r->scenario, fault->subject)) {
         return true;
     }
@@ -455,6 +511,8 @@ static bool read_cut(const struct reader *r, hr_doc_node node, struct hr_fault_p
     if (!take_words(r->doc, node, fault)) {
         return hr_doc_fault(r->doc, node, r->problem, "%s takes one region or two, such as `%s: eu us`", name, name);
     }
+    rename_place(r, fault->subject);
+    rename_place(r, fault->argument);
     bool has_peer = fault->argument[0] != '\0';
     uint32_t region = find_region(r->scenario, hr_span_of(fault->subject));
     uint32_t peer = find_region(r->scenario, hr_span_of(fault->argument));
@@ -533,10 +591,13 @@ static bool read_slow(const struct reader *r, hr_doc_node map, struct hr_fault_p
 /* The one deed among the values: deeds come first in them. */
 static bool read_deed(const struct reader *r, hr_doc_node map, const hr_doc_node *values, struct hr_fault_plan *fault)
 {
-    uint32_t count = 0;
+    hr_doc_node node = values[CRASH];
+    uint32_t count = node != 0;
+    fault->deed = HR_LIVE_FAULT_KILL;
     for (enum hr_live_fault_kind deed = HR_LIVE_FAULT_CUT; deed <= HR_LIVE_FAULT_CLOCK; deed++) {
         if (values[deed] != 0) {
             fault->deed = deed;
+            node = values[deed];
         }
         count += values[deed] != 0;
     }
@@ -546,7 +607,6 @@ static bool read_deed(const struct reader *r, hr_doc_node map, const hr_doc_node
                             "starve, flood, kill, "
                             "stop, pause, fill, slow, abort, move, stale_dns, silent_dns, step-wall and clock");
     }
-    hr_doc_node node = values[fault->deed];
     if (hr_deed_is_cut(fault->deed)) {
         return read_cut(r, node, fault);
     }
@@ -695,7 +755,7 @@ bool hr_scenario_read(struct hr_doc *doc, const struct hr_scenario_cluster *clus
         return false;
     }
     *ret_scenario = defaults;
-    const struct reader reader = {doc, ret_scenario, ret_problem, *cluster};
+    const struct reader reader = {doc, ret_scenario, ret_problem, *cluster, &(struct renames){0}};
     bool is_read = read_all(&reader);
     hr_doc_free(doc);
     return is_read;
@@ -706,6 +766,16 @@ bool hr_scenario_parse(struct hr_span text, const char *path, struct hr_scenario
 {
     return hr_scenario_read(hr_doc_parse(text, path, ret_problem), &(struct hr_scenario_cluster){0}, ret_scenario,
                             ret_problem);
+}
+
+bool hr_scenario_set_faults(struct hr_scenario *scenario, struct hr_span list, struct hr_problem *ret_problem)
+{
+    struct hr_doc *doc = hr_doc_parse(list, scenario->name, ret_problem);
+    const struct reader reader = {doc, scenario, ret_problem, .renames = &(struct renames){0}};
+    scenario->fault_count = 0;
+    bool is_read = doc != NULL && read_faults(&reader, hr_doc_root(doc));
+    hr_doc_free(doc);
+    return is_read;
 }
 
 /* --- its limits --- */

@@ -135,6 +135,7 @@ struct hr_scenario {
     hr_ns lasts;
     uint32_t fault_count;
     struct hr_fault_plan faults[HR_SCENARIO_FAULTS_MAX];
+    bool has_widened_faults; /* a schedule named single links for a fault that acts on all */
     /* What must hold besides the cap; 0: not asked for. */
     uint32_t reserve_part_ppm; /* of its reserve, each region has at least so much at all times */
     uint32_t answers_ppm;      /* of the requests, so many are answered */
@@ -144,7 +145,8 @@ struct hr_scenario {
     bool is_masked; /* the limits hold as if there were no fault, and `status` reports it (run_masked.h) */
 };
 
-/* Replaces a scenario's own cluster, except where it is empty or 0. */
+/* Replaces a scenario's own cluster, except where it is empty or 0. New regions take the faults of those that they
+ * replace. */
 struct hr_scenario_cluster {
     char regions[HR_REGION_LIST_BYTES];
     uint64_t nodes_each;
@@ -156,6 +158,14 @@ HR_MUST bool hr_scenario_read(struct hr_doc *doc, const struct hr_scenario_clust
                               struct hr_scenario *ret_scenario, struct hr_problem *ret_problem);
 HR_MUST bool hr_scenario_parse(struct hr_span text, const char *path, struct hr_scenario *ret_scenario,
                                struct hr_problem *ret_problem);
+
+/* Replaces the faults by those of a YAML list. */
+HR_MUST bool hr_scenario_set_faults(struct hr_scenario *scenario, struct hr_span list, struct hr_problem *ret_problem);
+
+/* (scenario_schedule.c) Replaces them by those of a simulator's schedule, whose regions have the names of
+ * hr_sim_region_name. *ret_end is when the last one ends. */
+HR_MUST bool hr_scenario_load_schedule(struct hr_scenario *scenario, const char *path, uint32_t regions, hr_ns *ret_end,
+                                       struct hr_problem *ret_problem);
 
 /* The limits file with its cap or its customers' limit, its ledger, and a quota if faults are to be masked. */
 void hr_scenario_write_limits(const struct hr_scenario *scenario, FILE *out);

@@ -45,6 +45,8 @@ struct hr_traffic_plan {
     uint32_t regions;
     uint64_t rps_max; /* over all regions */
     uint64_t seed;
+    hr_ns faults_from, faults_until; /* since the traffic began; both 0: there is no fault */
+    bool has_unit_costs;             /* no cost is raised */
 };
 
 /* (traffic_fit.c) Honest and abusive keys for each limit and override. */

@@ -10,6 +10,9 @@
  * If that is too little, the group's first key takes the whole pace: the others may be held back by other limits, or
  * be few among the keys of other groups.
  *
+ * A limit may be too large to be exhausted at the permitted rate. Its group's requests then cost more than 1, and all
+ * select only that limit. Of a limit that does not refill within the run, the first key runs out during the faults.
+ *
  * A limit in shadow gets a group like any other, but does not slow down the keys of other groups.
  */
 #include <stdio.h>
@@ -31,6 +34,7 @@
 #define ABUSER_ONE_IN 10
 #define TRAVELLER 5                   /* in each ten */
 #define MILLI_NS (1000 * HR_NS_PER_S) /* divided by an interval: thousandths of requests a second */
+#define REQUESTS_PER_CAPACITY_MIN 20  /* a raised cost still fits into a region's share */
 #define INTERVAL_NS_MAX (INT64_C(1) << 60)
 
 struct key {
@@ -46,7 +50,7 @@ struct fitter {
     struct hr_limits_file file;
     struct hr_key_space *space;
     struct hr_rng rng;
-    uint32_t group_keys, key_count;
+    uint32_t group_count, group_keys, key_count;
     struct key keys[KEYS_MAX];
     uint32_t *sharers;   /* of each counter, the keys that touch it */
     uint32_t counts[2];  /* honest and abusive keys that send */
@@ -60,10 +64,55 @@ static hr_ns scale(hr_ns ns, uint64_t times, uint64_t over)
                   INT64_C(1));
 }
 
+/* --- sizes --- */
+
+/* How long a counter takes to get its whole capacity back. */
+static hr_ns refill_time(const struct hr_rule *rule)
+{
+    static const hr_ns hours[] = {[HR_HOUR] = 1, [HR_DAY] = 24, [HR_WEEK] = 168, [HR_MONTH] = 720, [HR_YEAR] = 8760};
+    if (rule->algorithm == HR_QUOTA) {
+        return hr_model_is_lifetime(rule) ? HR_TIME_NS_MAX : hours[rule->unit] * 3600 * HR_NS_PER_S;
+    }
+    bool is_window = !hr_algorithm_is_bucket(rule->algorithm) && rule->algorithm != HR_CONCURRENCY;
+    return is_window ? (hr_ns)rule->period_ns : hr_model_drain_ns(rule);
+}
+
+/* What the abusive key of that number sends, in per cent of the pace. At 200 it runs out halfway through the run. */
+static uint64_t abuse_percent(const struct hr_traffic_plan *plan, const struct hr_rule *rule, uint32_t number)
+{
+    static const uint64_t percents[] = {200, 600, 150, 400, 300};
+    hr_ns from = hr_max(plan->faults_from, INT64_C(0)), until = hr_min(plan->faults_until, plan->lasts);
+    if (number > 0 || from >= until || refill_time(rule) <= plan->lasts) {
+        return percents[number / ABUSER_ONE_IN];
+    }
+    hr_ns middle = hr_max((from + until) / 2, plan->lasts / 100);
+    hr_ns refilled = hr_algorithm_is_bucket(rule->algorithm) ? scale(plan->lasts, 100, (uint64_t)refill_time(rule)) : 0;
+    return (uint64_t)(scale(plan->lasts, 100, (uint64_t)middle) + refilled);
+}
+
+/* The cost at which a whole group fits into its part of the rate; but 1 if half of the group fits at that. */
+static uint64_t choose_cost(const struct fitter *fitter, const struct hr_limit *limit, const struct hr_rule *rule)
+{
+    const struct hr_traffic_plan *plan = fitter->plan;
+    uint64_t copies = limit->scope == HR_SCOPE_REGION ? plan->regions : 1, percent = 0;
+    uint32_t keys = limit->key_count > 0 ? fitter->group_keys : ABUSER_ONE_IN; /* keys of one counter divide its pace */
+    for (uint32_t i = 0; i < keys; i++) {
+        percent += i % ABUSER_ONE_IN == 0 ? copies * abuse_percent(plan, rule, i)
+                                          : (HONEST_PERCENT_MIN + HONEST_PERCENT_MAX) / 2;
+    }
+    hr_ns sent =
+        scale(hr_min(refill_time(rule), plan->lasts), plan->rps_max, (uint64_t)fitter->group_count * HR_NS_PER_S);
+    uint64_t requests = (uint64_t)scale(sent, 100, percent); /* that spend one capacity */
+    uint64_t cost = rule->capacity / hr_max(requests, (uint64_t)REQUESTS_PER_CAPACITY_MIN);
+    bool has_own_cost = limit->cost_count > 0 && limit->costs[limit->cost_count - 1].when.count == 0;
+    return plan->has_unit_costs || has_own_cost || cost < 2 ? 1 : cost + 1;
+}
+
 /* --- keys --- */
 
 static enum hr_err add_group(struct fitter *fitter, const struct hr_limit *limit, uint32_t override, uint32_t variant)
 {
+    uint64_t cost = choose_cost(fitter, limit, override > 0 ? &limit->overrides[override - 1].rule : &limit->rule);
     enum hr_err err = HR_OK;
     for (uint32_t i = 0; i < fitter->group_keys && fitter->key_count < KEYS_MAX && err == HR_OK; i++) {
         struct key *key = &fitter->keys[fitter->key_count++];
@@ -75,7 +124,8 @@ static enum hr_err add_group(struct fitter *fitter, const struct hr_limit *limit
             request = hr_sample_add_amount(&fitter->sample, limit);
         }
         request.limits = &limit->name;
-        request.limit_count = i % ABUSER_ONE_IN == 0;
+        request.limit_count = i % ABUSER_ONE_IN == 0 || cost > 1;
+        request.cost = cost;
         key->variant = variant;
         err = hr_traffic_add_check(fitter->traffic, &request, &key->check);
     }
@@ -87,6 +137,7 @@ static enum hr_err add_groups(struct fitter *fitter)
     const struct hr_limits_file *file = fitter->plan->limits;
     struct hr_variants variants;
     enum hr_err err = hr_variants_init(&variants, file) ? HR_OK : HR_E_MEMORY;
+    fitter->group_count = variants.file.limit_count;
     fitter->group_keys = hr_max(hr_min(KEYS_MAX / variants.file.limit_count, (uint32_t)GROUP_KEYS), 2U);
     for (uint32_t i = 0; i < file->limit_count && err == HR_OK; i++) {
         for (uint32_t override = 0; override <= file->limits[i].override_count && err == HR_OK; override++) {
@@ -132,17 +183,6 @@ static void count_sharers(struct fitter *fitter)
 
 /* --- rates --- */
 
-/* How long a counter takes to get its whole capacity back. */
-static hr_ns refill_time(const struct hr_rule *rule)
-{
-    static const hr_ns hours[] = {[HR_HOUR] = 1, [HR_DAY] = 24, [HR_WEEK] = 168, [HR_MONTH] = 720, [HR_YEAR] = 8760};
-    if (rule->algorithm == HR_QUOTA) {
-        return hr_model_is_lifetime(rule) ? HR_TIME_NS_MAX : hours[rule->unit] * 3600 * HR_NS_PER_S;
-    }
-    bool is_window = !hr_algorithm_is_bucket(rule->algorithm) && rule->algorithm != HR_CONCURRENCY;
-    return is_window ? (hr_ns)rule->period_ns : hr_model_drain_ns(rule);
-}
-
 /* The interval at which a key uses its whole part of a counter's pace. */
 static hr_ns interval_for(const struct fitter *fitter, const struct hr_sim_touch *touch, bool is_target)
 {
@@ -170,12 +210,12 @@ static uint32_t count_copies(const struct fitter *fitter, const struct hr_sim_to
 /* An honest key sends only a part of what this interval allows. */
 static hr_ns full_interval(const struct fitter *fitter, const struct key *key, uint32_t number)
 {
-    static const uint64_t abuse_percents[] = {200, 600, 150, 400, 300};
     const struct hr_shape *shape = &fitter->space->shapes[key->check];
     const struct hr_sim_touch *target = find_target(fitter, key);
     hr_ns interval = interval_for(fitter, target, true);
     if (number % ABUSER_ONE_IN == 0) {
-        return scale(interval, 100, abuse_percents[number / ABUSER_ONE_IN] * count_copies(fitter, target));
+        const struct hr_rule *rule = &fitter->space->limits->limits[target->limit].rule;
+        return scale(interval, 100, abuse_percent(fitter->plan, rule, number) * count_copies(fitter, target));
     }
     for (uint32_t i = 0; i < count_touches(shape); i++) {
         hr_ns needed = interval_for(fitter, &shape->touches[i], &shape->touches[i] == target);
@@ -194,6 +234,9 @@ static bool falls_short(const struct fitter *fitter, const struct key *first)
     hr_ns refill_ns = refill_time(&fitter->space->limits->limits[shared->limit].rule), lasts = fitter->plan->lasts;
     hr_ns pace = scale(interval_for(fitter, shared, false), 1, fitter->sharers[shared->counter]);
     hr_ns wanted_ppm = 1250000 + scale(hr_min(refill_ns, lasts), 1000000, (uint64_t)hr_max(refill_ns, lasts));
+    if (fitter->plan->faults_until > 0 && refill_ns > lasts) {
+        return true; /* the end of the run is too late */
+    }
     wanted_ppm *= count_copies(fitter, shared);
     for (uint32_t i = 0; i < fitter->group_keys && first + i < fitter->keys + fitter->key_count && wanted_ppm > 0;
          i++) {

@@ -9,8 +9,8 @@
 #include "node/text/value_text.h"
 
 #define LIST_BYTES_MAX 320 /* leaves room for the sentence before it */
-#define CELL_BYTES 32
-#define VERDICT_BYTES 160
+#define CELL_BYTES HR_PERCENT_TEXT_BYTES
+#define VERDICT_BYTES 224
 
 /* --- gaps --- */
 
@@ -101,27 +101,45 @@ void hr_findings_add_gaps(struct hr_findings *findings, const struct hr_limits_f
 
 /* --- a limit's verdict --- */
 
-/* Per cent of what the central limiter admits, rounded up so that a single wrong decision shows. Columns 0 to 2 are the
+void hr_findings_print_untested(const struct hr_comparisons *central, FILE *out)
+{
+    char names[HR_NOTE_BYTES] = "";
+    for (uint32_t i = 0; i < central->limit_count; i++) {
+        if (central->limits[i].is_untested) {
+            hr_findings_append(names, central->limits[i].name);
+        }
+    }
+    if (names[0] != '\0') {
+        (void)fprintf(out, ", but left untested: %s", names);
+    }
+}
+
+void hr_percent_text(uint64_t part, uint64_t whole, char ret_text[HR_PERCENT_TEXT_BYTES])
+{
+    if (part == 0 || whole == 0) {
+        (void)snprintf(ret_text, HR_PERCENT_TEXT_BYTES, "%s", part > 0 ? ">100 %" : "0 %");
+        return;
+    }
+    uint64_t hundredths = hr_u128_saturate(hr_u128_div_ceil(hr_u128_mul(part, 10000), whole), UINT64_MAX);
+    (void)snprintf(ret_text, HR_PERCENT_TEXT_BYTES, "%" PRIu64 ".%02" PRIu64 " %%", hundredths / 100, hundredths % 100);
+}
+
+/* Per cent of what the central limiter admits. Columns 0 to 2 are the
  * phases' wrong admissions, and 3 to 5 their wrong denials. Returns the count. */
 static uint64_t write_cell(const struct hr_limit_comparison *limit, uint32_t column, char text[CELL_BYTES])
 {
     const struct hr_comparison *phase = &limit->phases[column % HR_PHASE_COUNT];
     uint64_t wrong = column < HR_PHASE_COUNT ? phase->wrongly_admitted : phase->wrongly_denied;
-    if (wrong == 0 || phase->central_admitted == 0) {
-        (void)snprintf(text, CELL_BYTES, "%s",
-                       wrong > 0                                 ? ">100 %"
-                       : phase->decided > 0 && !limit->is_shadow ? "0 %"
-                                                                 : "-");
+    if (wrong == 0 && (phase->decided == 0 || limit->is_shadow)) {
+        (void)snprintf(text, CELL_BYTES, "-");
     } else {
-        uint64_t hundredths =
-            hr_u128_saturate(hr_u128_div_ceil(hr_u128_mul(wrong, 10000), phase->central_admitted), UINT64_MAX);
-        (void)snprintf(text, CELL_BYTES, "%" PRIu64 ".%02" PRIu64 " %%", hundredths / 100, hundredths % 100);
+        hr_percent_text(wrong, phase->central_admitted, text);
     }
     return wrong;
 }
 
-/* Returns the colour of a page. */
-static const char *write_verdict(const struct hr_limit_comparison *limit, char text[VERDICT_BYTES])
+/* These two return the colour of a page. */
+static const char *write_decided(const struct hr_limit_comparison *limit, char text[VERDICT_BYTES])
 {
     const struct hr_comparison total = hr_comparison_total(limit->phases);
     if (total.decided == 0 || limit->is_shadow) {
@@ -131,6 +149,10 @@ static const char *write_verdict(const struct hr_limit_comparison *limit, char t
     const bool has_errors = total.wrongly_admitted + total.wrongly_denied + total.denied_under_85 > 0;
     if (!has_errors && limit->is_unshared) {
         (void)snprintf(text, VERDICT_BYTES, "not shared");
+        return "soft";
+    }
+    if (!has_errors && limit->was_exhausted && limit->is_untested) {
+        (void)snprintf(text, VERDICT_BYTES, "no wrong decision; not exhausted during the faults");
         return "soft";
     }
     if (!has_errors) {
@@ -144,6 +166,18 @@ static const char *write_verdict(const struct hr_limit_comparison *limit, char t
                        total.denied_under_85);
     }
     return total.denied_under_85 > 0 ? "bad" : "";
+}
+
+static const char *write_verdict(const struct hr_limit_comparison *limit, char text[VERDICT_BYTES])
+{
+    const char *colour = write_decided(limit, text);
+    uint64_t unanswered = hr_comparison_total(limit->phases).unanswered;
+    if (unanswered == 0 || limit->is_shadow) {
+        return colour;
+    }
+    size_t used = strlen(text);
+    (void)snprintf(text + used, VERDICT_BYTES - used, "; %" PRIu64 " unanswered", unanswered);
+    return strcmp(colour, "good") == 0 ? "" : colour;
 }
 
 /* Phases without a request are left out. */
@@ -323,6 +357,7 @@ static void print_json_fields(const struct hr_comparison *row, FILE *out)
                   ",\"wrongly_admitted\":%" PRIu64 ",\"wrongly_denied\":%" PRIu64 ",\"denied_under_85\":%" PRIu64,
                   row->decided, row->admitted, row->central_admitted, row->wrongly_admitted, row->wrongly_denied,
                   row->denied_under_85);
+    (void)fprintf(out, ",\"unanswered\":%" PRIu64, row->unanswered);
 }
 
 static void print_json_phases(const struct hr_findings *findings, const struct hr_comparison *phases, FILE *out)
@@ -332,7 +367,7 @@ static void print_json_phases(const struct hr_findings *findings, const struct h
     print_json_fields(&total, out);
     (void)fputs(",\"phases\":[", out);
     for (enum hr_phase phase = 0; phase < HR_PHASE_COUNT; phase++) {
-        if (phases[phase].decided > 0) {
+        if (phases[phase].decided + phases[phase].unanswered > 0) {
             (void)fprintf(out, "%s{\"phase\":\"%s\",", separator, findings->phases[phase]);
             print_json_fields(&phases[phase], out);
             (void)fputc('}', out);
@@ -351,6 +386,7 @@ void hr_findings_print_limits_json(const struct hr_findings *findings, FILE *out
                       findings->central->limits[i].was_exhausted ? "true" : "false");
         (void)fputs(findings->central->limits[i].is_shadow ? "\"shadow\":true," : "", out);
         (void)fputs(findings->central->limits[i].is_unshared ? "\"shared\":false," : "", out);
+        (void)fputs(findings->central->limits[i].is_untested ? "\"untested\":true," : "", out);
         print_json_phases(findings, findings->central->limits[i].phases, out);
         (void)fputc('}', out);
     }

@@ -35,6 +35,13 @@ void hr_findings_add_limits(struct hr_findings *findings, const struct hr_limits
 /* Appends a name to a list with commas, which ends in "..." when it is full. */
 void hr_findings_append(char list[HR_NOTE_BYTES], const char *name);
 
+/* Prints ", but left untested: NAMES", as the end of a verdict, if any limit was. */
+void hr_findings_print_untested(const struct hr_comparisons *central, FILE *out);
+
+/* As "1.42 %", rounded up so that a single wrong decision shows. */
+#define HR_PERCENT_TEXT_BYTES 32
+void hr_percent_text(uint64_t part, uint64_t whole, char ret_text[HR_PERCENT_TEXT_BYTES]);
+
 void hr_findings_print(const struct hr_findings *findings, FILE *out);
 void hr_findings_print_html(const struct hr_findings *findings, FILE *out);
 

@@ -72,10 +72,18 @@ void hr_page_begin(const char *title, FILE *out)
     (void)fputs("</h1><p class=\"soft\">", out);
 }
 
-void hr_page_badge(bool has_held, const char *verdict, FILE *out)
+void hr_page_badge(bool has_held, const char *held, uint32_t untested, FILE *out)
 {
-    (void)fprintf(out, "</p></div><span id=\"verdict\" class=\"badge %s\">%s</span></header>",
-                  has_held ? "good" : "bad", verdict);
+    (void)fputs("</p></div><span id=\"verdict\" class=\"badge ", out);
+    if (!has_held) {
+        (void)fputs("bad\">Violated", out);
+    } else if (untested > 0) {
+        (void)fprintf(out, "soft\" style=\"white-space:normal\">%u limit%s untested; %s", untested,
+                      untested == 1 ? "" : "s", held);
+    } else {
+        (void)fprintf(out, "good\">%s", held);
+    }
+    (void)fputs("</span></header>", out);
 }
 
 void hr_page_figures_begin(FILE *out)

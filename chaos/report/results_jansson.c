@@ -105,7 +105,8 @@ static bool add_phase(struct hr_limit_comparison *limit, const json_t *counts)
                    add(counts, "central_admitted", &sum->central_admitted) &&
                    add(counts, "wrongly_admitted", &sum->wrongly_admitted) &&
                    add(counts, "wrongly_denied", &sum->wrongly_denied) &&
-                   add(counts, "denied_under_85", &sum->denied_under_85);
+                   add(counts, "denied_under_85", &sum->denied_under_85) &&
+                   (json_object_get(counts, "unanswered") == NULL || add(counts, "unanswered", &sum->unanswered));
         }
     }
     return false;
@@ -119,6 +120,7 @@ static bool add_limits(struct hr_results *results, const json_t *limits)
         const json_t *limit = json_array_get(limits, i), *phases = json_object_get(limit, "phases");
         struct hr_limit_comparison part = {.is_shadow = json_is_true(json_object_get(limit, "shadow")),
                                            .is_unshared = json_is_false(json_object_get(limit, "shared")),
+                                           .is_untested = json_is_true(json_object_get(limit, "untested")),
                                            .was_exhausted = json_is_true(json_object_get(limit, "exhausted"))};
         is_good = copy(json_object_get(limit, "limit"), part.name, sizeof(part.name)) &&
                   hr_limit_name_is_valid(hr_span_of(part.name));

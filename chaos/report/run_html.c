@@ -65,12 +65,8 @@ static struct hr_page_fault fault_at(const void *of, uint32_t index)
 static void put_head(const struct page *page, FILE *out)
 {
     const struct hr_run *run = page->run;
-    bool has_held = true;
     char held[32];
     (void)snprintf(held, sizeof(held), "%u check%s held", run->check_count, run->check_count == 1 ? "" : "s");
-    for (uint32_t i = 0; i < run->check_count; i++) {
-        has_held = has_held && run->checks[i].is_held;
-    }
     hr_page_begin(run->scenario.name, out);
     hr_page_text(hr_span_of(run->scenario.about), out);
     (void)fprintf(out, "<br>%u region%s of %u node%s, real processes, for ", run->local.plan.region_count,
@@ -81,7 +77,7 @@ static void put_head(const struct page *page, FILE *out)
     hr_page_text(hr_span_of(run->limits_path != NULL ? run->limits_path : "the scenario's"), out);
     (void)fputs("<br>", out);
     hr_run_print_load(run, out);
-    hr_page_badge(has_held, has_held ? held : "Violated", out);
+    hr_page_badge(hr_run_has_held(run), held, hr_comparisons_untested(&run->central.results), out);
 }
 
 static void put_figures(const struct page *page, FILE *out)

@@ -65,6 +65,11 @@ void hr_run_find(const struct hr_run *run, struct hr_findings *ret_findings)
 {
     const struct hr_run_slot total = hr_run_total(run);
     *ret_findings = (struct hr_findings){.central = &run->central.results, .phases = hr_run_phase_names};
+    uint32_t late = 0;
+    for (uint32_t i = 0; i < run->scenario.fault_count; i++) {
+        late += run->scenario.faults[i].at >= run->scenario.lasts;
+    }
+    hr_findings_add_count(ret_findings, late, "faults that were not injected, being after the run's end");
     hr_findings_add_gaps(ret_findings, run->limits, run->traffic, hr_run_unanswered(&total));
     if (run->traffic != NULL) {
         hr_notes_add(&ret_findings->gaps, "the checks %s need the scenario's own limit and load",
@@ -84,9 +89,13 @@ void hr_run_find(const struct hr_run *run, struct hr_findings *ret_findings)
     }
     if (run->scenario.is_masked) {
         hr_run_masked_add_gaps(run, ret_findings);
-    } else if (run->traffic != NULL && !run->scenario.wrongly_admitted.is_set && !run->scenario.wrongly_denied.is_set) {
-        hr_notes_add(&ret_findings->gaps,
-                     "wrong decisions do not fail the run, since the scenario expects no bound on them");
+    }
+    if (run->bounds.unjudged[0] != '\0') {
+        hr_notes_add(&ret_findings->gaps, "compared, but held to no bound under these faults: %s",
+                     run->bounds.unjudged);
+    }
+    if (run->scenario.has_widened_faults) {
+        hr_notes_add(&ret_findings->gaps, "loss, delay and narrow acted on the links between all regions");
     }
 }
 
@@ -110,6 +119,11 @@ void hr_run_print(const struct hr_run *run)
         if (check->example[0] != '\0') {
             (void)printf("  %s\n", check->example);
         }
+    }
+    if (hr_run_has_held(run) && hr_comparisons_untested(&run->central.results) > 0) {
+        (void)fputs("\nverdict: held", stdout);
+        hr_findings_print_untested(&run->central.results, stdout);
+        (void)putchar('\n');
     }
 }
 
@@ -141,7 +155,6 @@ static void print_phase_json(const struct hr_run *run, const struct hr_run_phase
 void hr_run_print_json(const struct hr_run *run)
 {
     struct hr_findings findings;
-    bool has_held = true;
     (void)fputs("{\"scenario\":", stdout);
     hr_text_print_json(stdout, hr_span_of(run->scenario.name));
     (void)fputs(",\"command\":", stdout);
@@ -157,7 +170,6 @@ void hr_run_print_json(const struct hr_run *run)
     (void)fputs(",\"checks\":[", stdout);
     for (uint32_t i = 0; i < run->check_count; i++) {
         const struct hr_run_check *check = &run->checks[i];
-        has_held = has_held && check->is_held;
         (void)printf("%s{\"check\":\"%s\",\"bound\":\"%s\",\"measured\":\"%s\",\"held\":%s", i == 0 ? "" : ",",
                      check->name, check->bound, check->measured, check->is_held ? "true" : "false");
         if (check->example[0] != '\0') {
@@ -166,5 +178,5 @@ void hr_run_print_json(const struct hr_run *run)
         }
         (void)putchar('}');
     }
-    (void)printf("],\"held\":%s}\n", has_held ? "true" : "false");
+    (void)printf("],\"held\":%s}\n", hr_run_has_held(run) ? "true" : "false");
 }

@@ -203,6 +203,11 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
         }
         (void)fputc('\n', out);
     }
+    if (!has_failed && hr_comparisons_untested(&outcome->central) > 0) {
+        (void)fputs("\nverdict: passed", out);
+        hr_findings_print_untested(&outcome->central, out);
+        (void)fputc('\n', out);
+    }
 }
 
 /* --- JSON --- */

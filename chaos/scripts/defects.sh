@@ -253,7 +253,7 @@ sim() { # SEED REGIONS NODES RPS LASTS [OPTION...]; of clients that do not route
     seed=$1 regions=$2 nodes=$3 rps=$4 lasts=$5
     shift 5
     "$chaos" sim --seed "$seed" --regions "$regions" --nodes "$nodes" --rps "$rps" --lasts "$lasts" --route 0 \
-        --no-shrink "$@" 2>/dev/null
+        --unit-costs --no-shrink "$@" 2>/dev/null
 }
 
 # catch DEFECT SEED ...: true and the invariants that were violated, if it is caught.

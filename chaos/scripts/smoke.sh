@@ -570,7 +570,7 @@ sim --seed 3 --regions 2 --nodes 3 --keys 100 --clocks right --quotas --schedule
 # The last good node handed over to a failing disk. A crashed node's old store overwrote its standby's copy.
 for name in handed unstored; do
     for layout in spread single-owner; do
-        sim --seed 1 --regions 1 --nodes 3 --rps 300 --clocks right --layout "$layout" --workload fitted \
+        sim --seed 1 --regions 1 --nodes 3 --rps 300 --clocks right --layout "$layout" --workload fitted --unit-costs \
             --limits "chaos/defects/$name.yaml" --schedule "chaos/defects/$name.txt"
     done
 done
@@ -669,7 +669,8 @@ printf '%s\n' "6621 1256 clog eu-4 eu" "7436 32564 disk-slow eu-2 2982" >"$folde
     --route 100 --clocks wrong --limits chaos/defects/hot.yaml --schedule "$folder/schedule"
 printf '%s\n' "10348 15528 swizzle us-1" "12642 37358 disk-hang us-2" >"$folder/schedule"
 "$chaos" sim --seed 59109558741001 --regions 2 --nodes 3 --lasts 60s --rps 300 --flush 10ms --workers 1 --route 0 \
-    --clocks right --limits docs/examples/global/limits.yaml --workload fitted --schedule "$folder/schedule"
+    --clocks right --limits docs/examples/global/limits.yaml --workload fitted --unit-costs \
+    --schedule "$folder/schedule"
 printf '%s\n' "16804 2338 cut eu eu" "19445 11827 swizzle eu-3" "21700 8651 swizzle eu-1" \
     "24027 55973 delay eu-2 eu 1048" >"$folder/schedule"
 "$chaos" sim --seed 59109558741099 --regions 1 --nodes 5 --lasts 90s --rps 400 --keys 10 --flush 100ms --workers 3 \
@@ -681,7 +682,7 @@ printf '%s\n' "225145 9942 pause eu-1" "226843 9293 step-wall eu 6406602" "23196
 # A first owner waits for a later one, whose merge waits for a move to the first. Usage stayed `pending` for ever.
 kinds=twice,step-wall,disk-slow,disk-full,stop,disk-hang,narrow,cut-one-way,drift,reboot,starve,power-loss
 "$chaos" sim --workload fitted --seed 59109558741001 --regions 2 --nodes 3 --workers 1 --rps 300 --lasts 60s \
-    --limits docs/examples/global/limits.yaml --faults "$kinds,limits-lower,swizzle" --layout spread
+    --limits docs/examples/global/limits.yaml --faults "$kinds,limits-lower,swizzle" --layout spread --unit-costs
 
 # Busy owners and standbys were taken for dead, so spent limits got fresh allowances.
 found --seed 1 --regions 1 --nodes 3 --lasts 28s --rps 200 --workload customers --keys 200 --flush 100ms \

@@ -3,14 +3,14 @@
 # _headroom_chaos_options COMMAND: the options that it takes.
 _headroom_chaos_options() {
     local common='--help --version'
-    local shared='--limits --requests --format --ip-field --regions --nodes --lasts --report --json'
+    local shared='--limits --requests --format --ip-field --regions --nodes --lasts --report --json --strict'
     case $1 in
     list | report) echo "--json $common" ;;
-    run) echo "--seconds --data --print --netns --faketime $shared $common" ;;
+    run) echo "--seconds --schedule --rps --data --print --netns --faketime $shared $common" ;;
     links) echo "--netns $common" ;;
     sim)
         echo "--seed --seeds --hours --caps --schedule --faults --no-shrink --rps --keys --flush --workers --route" \
-            --ids --clocks --start \
+            --ids --clocks --start --unit-costs \
             "--workload --layout --loose --policy --quotas --operator $shared $common"
         ;;
     *) echo "$common" ;;

@@ -54,7 +54,7 @@ class Shapes(Case):
         run = self.result("dead-link --regions 2 --lasts 10s", 0)
         self.assertIn("no third region can bridge the cut, so it is a network split", run["not_checked"])
         self.assertIn("not judged, since they follow on_partition then: rate, monthly", run["not_checked"])
-        self.assertEqual(checks(run), ["counted", "answers", "heals", "processes"])
+        self.assertEqual(checks(run), ["counted", "bounds", "answers", "heals", "processes"])
 
     def test_one_region_shares_nothing_and_its_quotas_follow_its_clocks(self):
         text = self.prints("run clock-skew --limits l.yaml --regions us --nodes 1 --lasts 6s", 0)
@@ -72,7 +72,7 @@ class Shapes(Case):
             self.assertIn(gap, gaps)
 
     def test_a_step_of_all_regions_reopens_a_quota_that_is_far_from_exhausted(self):
-        self.write("l.yaml", "limits: [{name: large, key: a, quota: 1M/month}]")
+        self.write("l.yaml", "limits: [{name: large, key: a, quota: 1M/month, cost: 1}]")
         self.write("s.yaml", "cluster: {regions: 2}\nlasts: 8s\nload: 20/s\nexpect: {masked: true}\n"
                              "faults: [{at: 4s, step-wall: eu 32d}, {at: 4s, step-wall: us 32d}]\n")
         run = self.result("s.yaml --report r.html", 1)

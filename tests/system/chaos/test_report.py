@@ -25,6 +25,8 @@ lasts: 6s
 faults: [{at: 2s, for: 1s, pause: us-1}, {at: 4s, for: 500ms, cut: eu}]
 """
 BROWSER = "--headless --no-sandbox --disable-gpu --disable-dev-shm-usage --hide-scrollbars".split()
+BROWSER += "--disable-background-networking --disable-component-update --disable-sync --no-first-run".split()
+BROWSER += ["--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND"]  # it needs no network
 SKIPPED = 77
 PAPER_PAGES_MAX = 5
 
@@ -100,10 +102,16 @@ def check_findings(page, run, phases):
     assert page.counts["central"] == page.counts["svg"] == len(run["central"]["limits"]), page.counts
 
 
+def badge(run, held):
+    untested = sum(limit.get("untested", False) for limit in run["central"]["limits"])
+    return f"{untested} limit{'s' * (untested > 1)} untested; {held}" if untested else held
+
+
 def check_page(page, run):
     check_findings(page, run, ("calm", "faults", "healed"))
     unchecked = sum(invariant["checked"] == 0 for invariant in run["invariants"])
-    assert page.texts["verdict"] == f"{len(run['invariants']) - unchecked} invariants held, {unchecked} not checked"
+    held = f"{len(run['invariants']) - unchecked} invariants held, {unchecked} not checked"
+    assert page.texts["verdict"] == badge(run, held), page.texts
     assert " ".join([run["faults"][0]["kind"], *run["faults"][0]["places"]]) in page.labels, page.labels
     assert f"--seed {run['seed']} " in page.texts["command"], page.texts
     told = {row[0]: (row[1], whole(row[2])) for row in page.tables["invariants"][1:]}
@@ -127,7 +135,7 @@ def check_page(page, run):
 def check_run_page(page, run):
     check_findings(page, run, ("calm", "faults", "after"))
     assert page.labels == ["pause us-1", "cut eu"], page.labels
-    assert page.texts["verdict"] == (f"{len(run['checks'])} checks held" if run["held"] else "Violated"), page.texts
+    assert page.texts["verdict"] == (badge(run, f"{len(run['checks'])} checks held") if run["held"] else "Violated")
     assert page.texts["command"] == run["command"], page.texts
     assert [(row[0], row[1] == "held", row[2], row[3]) for row in page.tables["checks"][1:]] == \
         [(check["check"], check["held"], check["bound"], check["measured"]) for check in run["checks"]]
