@@ -69,6 +69,12 @@ void hr_sim_compare(struct hr_sim *sim, const struct hr_sim_query *ask, struct h
     }
 }
 
+void hr_sim_compare_unanswered(struct hr_sim *sim, const struct hr_sim_query *ask)
+{
+    const struct hr_request request = hr_params_request(sim->universe->shapes[ask->shape].unpacked, 0);
+    hr_central_note_unanswered(sim->central, event_of(sim, ask), request, 1);
+}
+
 void hr_sim_compare_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask)
 {
     struct hr_params params;

@@ -250,12 +250,20 @@ static void ask_again(struct hr_sim *sim, const struct hr_sim_query *ask, uint32
     hr_sim_put(sim, sim->at + in, HR_SIM_ASK, 0, slot);
 }
 
+static void count_unanswered(struct hr_sim *sim, const struct hr_sim_query *ask)
+{
+    if (is_check(ask)) {
+        hr_sim_compare_unanswered(sim, ask);
+    }
+}
+
 /* The connection failed: the client goes to another node, with the same id where it has one. What was a lease at the
  * node is of no use elsewhere. */
 static void lose(struct hr_sim *sim, uint32_t slot)
 {
     struct hr_sim_query *ask = hr_sim_ask_at(sim, slot);
     sim->outcome->counts.lost++;
+    count_unanswered(sim, ask);
     hr_sim_fold(sim, 3);
     note_lost(sim, ask);
     hr_routes_forget(&sim->routes, ask->node, ask->shape);
@@ -623,6 +631,7 @@ static void judge(struct hr_sim *sim, uint32_t slot, struct hr_span answer)
     hr_sim_fold(sim, hr_plain_hash(answer.at, answer.bytes, slot));
     if (!is_result && hr_unpack_error(message.error, &fault)) {
         sim->outcome->counts.refused++;
+        count_unanswered(sim, ask);
         if (is_check(ask) && hr_fault_is_overload(&fault)) {
             note_shed(sim, ask);
         } else {
@@ -822,6 +831,7 @@ void hr_sim_ask(struct hr_sim *sim, uint32_t slot)
         free_ask(sim, slot);
     } else if (ask->id != 0 && sim->at - (ask->sent_at != 0 ? ask->sent_at : ask->asked_at) > GIVES_UP_NS) {
         sim->outcome->counts.lost++;
+        count_unanswered(sim, ask);
         free_ask(sim, slot);
     } else if (!hr_sim_node_is_up(&member->node) || member->stop >= HR_SIM_ANSWERING) {
         lose(sim, slot);

@@ -556,6 +556,7 @@ void hr_sim_check_overrides(struct hr_sim *sim);                                
 
 /* sim_central.c: the decision is in sim->told */
 struct hr_central *hr_sim_central_new(const struct hr_sim *sim);
+void hr_sim_compare_unanswered(struct hr_sim *sim, const struct hr_sim_query *ask);
 void hr_sim_compare(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_ledger_finding *finding);
 void hr_sim_compare_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask);
 void hr_sim_compare_release(struct hr_sim *sim, const struct hr_sim_query *ask);
