@@ -53,7 +53,7 @@ void hr_local_links_write(const struct hr_local_plan *plan, const char *delay, F
 {
     (void)fprintf(out, "delay %s\n", delay);
     for (uint32_t region = 0; region < plan->region_count; region++) {
-        const struct hr_local_node *first = &plan->nodes[region * plan->nodes_each];
+        const struct hr_local_node *first = &plan->nodes[hr_local_plan_first(plan, region)];
         (void)fprintf(out, "region %s %s\n", plan->regions[region], first->gossip.host);
     }
     for (uint32_t i = 0; i < plan->node_count; i++) {

@@ -89,6 +89,25 @@ bool hr_local_plan_init(struct hr_local_plan *plan, const char *regions, uint32_
     return true;
 }
 
+uint32_t hr_local_plan_first(const struct hr_local_plan *plan, uint32_t region)
+{
+    uint32_t node = 0;
+    while (node < plan->node_count && plan->nodes[node].region < region) {
+        node++;
+    }
+    return node;
+}
+
+void hr_local_plan_shrink(struct hr_local_plan *plan, const uint32_t *sizes)
+{
+    plan->node_count = 0;
+    for (uint32_t region = 0; region < plan->region_count; region++) {
+        for (uint32_t number = 1; number <= sizes[region]; number++) {
+            name_node(plan, region, number);
+        }
+    }
+}
+
 /* --- where each listens --- */
 
 /* Ports are taken from below those that the system gives to clients (mostly from 32768 on): there, a connection could
@@ -175,7 +194,7 @@ static void write_joins(const struct hr_local_plan *plan, FILE *out)
 {
     for (uint32_t region = 0; region < plan->region_count; region++) {
         const char *before = region == 0 ? "[\"tcp://" : ", \"tcp://";
-        write_address(out, before, reached_at(plan, &plan->nodes[region * plan->nodes_each]));
+        write_address(out, before, reached_at(plan, &plan->nodes[hr_local_plan_first(plan, region)]));
     }
     (void)fputs("]", out);
 }

@@ -28,18 +28,31 @@ struct hr_local_node {
 };
 
 struct hr_local_plan {
-    uint32_t region_count, nodes_each, node_count;
+    uint32_t region_count, node_count;
+    uint32_t nodes_each; /* but for a region that was shrunk */
     char regions[HR_LOCAL_REGIONS_MAX][HR_CONFIG_NAME_BYTES_MAX + 1];
     struct hr_local_node nodes[HR_LOCAL_NODES_MAX];  /* those of one region together */
     char limits[HR_CONFIG_PATH_BYTES_MAX + 1];       /* empty: none; else absolute */
     char envoy_config[HR_CONFIG_PATH_BYTES_MAX + 1]; /* the same */
     bool has_chaos;                                  /* faults may be injected into the nodes */
     bool has_links;                                  /* what goes between nodes leads through relays (local_links.h) */
+    bool has_single_owners;                          /* so a node may serve without owning a partition */
 };
 
 /* Who there is: regions as "eu,us,ap", and nodes_each in each of them. False: it cannot be; *ret_problem says why. */
 HR_MUST bool hr_local_plan_init(struct hr_local_plan *plan, const char *regions, uint32_t nodes_each,
                                 struct hr_problem *ret_problem);
+
+/* The place of a region's first node; for region_count, node_count. */
+uint32_t hr_local_plan_first(const struct hr_local_plan *plan, uint32_t region);
+
+static inline uint32_t hr_local_plan_size(const struct hr_local_plan *plan, uint32_t region)
+{
+    return hr_local_plan_first(plan, region + 1) - hr_local_plan_first(plan, region);
+}
+
+/* Keeps only the first sizes[R] nodes of each region R: 1 to nodes_each. Call it before ports are found. */
+void hr_local_plan_shrink(struct hr_local_plan *plan, const uint32_t *sizes);
 
 /* Finds free ports for all. They are free when this returns, and are not kept. */
 HR_MUST bool hr_local_plan_find_ports(struct hr_local_plan *plan, struct hr_problem *ret_problem);

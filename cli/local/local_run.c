@@ -178,7 +178,9 @@ static bool is_told_to_stop(struct hr_local *local, hr_ns longest)
     if (number == SIGHUP && !is_hung_up) {
         signal_nodes(local, SIGHUP);
     }
-    return is_hung_up || number == SIGINT || number == SIGTERM;
+    bool is_told = is_hung_up || number == SIGINT || number == SIGTERM;
+    local->was_interrupted |= is_told;
+    return is_told;
 }
 
 bool hr_local_wait(struct hr_local *local, hr_ns longest)
@@ -218,22 +220,23 @@ static bool holds_partitions(struct hr_span status)
     return hr_unpack_number(cluster, HR_SPAN("partitions_held"), &held) == HR_OK && held > 0;
 }
 
-static bool is_serving(struct hr_span status)
+static bool is_serving(const struct hr_local_plan *plan, struct hr_span status)
 {
     bool is_ready = false;
-    return hr_unpack_flag(status, HR_SPAN("ready"), &is_ready) == HR_OK && is_ready && holds_partitions(status);
+    return hr_unpack_flag(status, HR_SPAN("ready"), &is_ready) == HR_OK && is_ready &&
+           (plan->has_single_owners || holds_partitions(status));
 }
 
-static bool says_that_it_serves(const struct hr_local_node *node)
+bool hr_local_node_serves(const struct hr_local *local, uint32_t node)
 {
     static const struct hr_params none;
     struct hr_client client;
     struct hr_span status;
-    if (!hr_client_open(&client, &node->rpc, ASK_MS)) {
+    if (!hr_client_open(&client, &local->plan.nodes[node].rpc, ASK_MS)) {
         return false;
     }
-    bool is_ready =
-        hr_client_call(&client, HR_METHOD_STATUS, &none, &status) == HR_CLIENT_ANSWERED && is_serving(status);
+    bool is_ready = hr_client_call(&client, HR_METHOD_STATUS, &none, &status) == HR_CLIENT_ANSWERED &&
+                    is_serving(&local->plan, status);
     hr_client_close(&client);
     return is_ready;
 }
@@ -243,7 +246,7 @@ static uint32_t first_unready(struct hr_local *local)
 {
     uint32_t i = 0;
     while (i < local->plan.node_count && local->nodes[i].pid > 0 &&
-           (local->nodes[i].is_ready || says_that_it_serves(&local->plan.nodes[i]))) {
+           (local->nodes[i].is_ready || hr_local_node_serves(local, i))) {
         local->nodes[i++].is_ready = true;
     }
     return i;

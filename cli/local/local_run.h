@@ -36,6 +36,7 @@ struct hr_local {
     struct hr_local_child links;
     uint32_t running; /* nodes */
     bool is_stopping, has_failed;
+    bool was_interrupted;     /* a signal has told it to stop, also while it was stopping */
     bool has_terminal;        /* had one at its start */
     sigset_t watched, before; /* signals that are waited for; those that were blocked before */
 };
@@ -54,6 +55,9 @@ bool hr_local_wait(struct hr_local *local, hr_ns longest);
 
 /* One node, which does not run, by its place in the plan. Does not wait until it serves. */
 int hr_local_start_node(struct hr_local *local, uint32_t node);
+
+/* Asks the node whether it is ready. */
+bool hr_local_node_serves(const struct hr_local *local, uint32_t node);
 
 /* Sends one node a signal that ends it. The second waits until it has ended, and kills one that takes too long. */
 void hr_local_end_node(struct hr_local *local, uint32_t node, int number);
