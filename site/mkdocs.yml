@@ -18,6 +18,7 @@ nav:
       - guides/global-limits.md
       - guides/plans-and-usage.md
       - guides/test-and-roll-out.md
+      - guides/rehearse.md
       - guides/chaos.md
       - Gateways:
           - guides/gateways.md

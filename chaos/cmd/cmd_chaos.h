@@ -32,6 +32,7 @@ void hr_chaos_append_files(char command[HR_CHAOS_COMMAND_BYTES], const struct hr
 
 int hr_chaos_links(int argc, char **argv);
 int hr_chaos_list(int argc, char **argv);
+int hr_chaos_rehearse(int argc, char **argv);
 int hr_chaos_report(int argc, char **argv);
 int hr_chaos_run(int argc, char **argv);
 int hr_chaos_sim(int argc, char **argv);

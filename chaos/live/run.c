@@ -217,6 +217,7 @@ static int strike_node(struct hr_run *run, const struct hr_strike_plan *plan, ui
             hr_local_await_end(&run->local, node);
             return hr_local_start_node(&run->local, node);
         }
+        hr_run_failover_leave(run, node);
         hr_local_end_node(&run->local, node, fault->deed == HR_LIVE_FAULT_KILL ? SIGKILL : SIGTERM);
         return HR_EXIT_DONE;
     case HR_LIVE_FAULT_ABORT:
@@ -307,6 +308,9 @@ static int prepare(struct hr_run *run)
     if (status == HR_EXIT_DONE) {
         status = hr_local_write_files(&run->local, run->scenario.delay);
     }
+    if (status == HR_EXIT_DONE && run->configure != NULL) {
+        status = run->configure(run->user, &run->local);
+    }
     if (status == HR_EXIT_DONE) {
         status = hr_run_gossip_open(run);
     }
@@ -362,6 +366,7 @@ static int strike_all(struct hr_run *run)
 {
     int status = HR_EXIT_DONE;
     for (uint32_t i = 0; i < run->strike_count && status == HR_EXIT_DONE; i++) {
+        hr_run_failover_await(run, &run->strikes[i]);
         if (hr_run_starve_until(run, run->strikes[i].at)) {
             return stop_early(run);
         }
@@ -379,6 +384,7 @@ static int wait_until_healed(struct hr_run *run)
     bool is_waiting = run->scenario.heals > 0;
     run->healed = -1;
     while (now < end || (is_waiting && now < begin + run->scenario.heals)) {
+        hr_run_failover_look(run);
         if (is_waiting && is_well(run)) {
             is_waiting = false;
             run->healed = hr_run_load_elapsed(run->load) - begin;
@@ -445,6 +451,9 @@ static int run_cluster(struct hr_run *run)
     }
     if (status == HR_EXIT_DONE) {
         status = run_loaded(run);
+    }
+    for (uint32_t node = 0; run->ends_by_kill && node < run->local.plan.node_count; node++) {
+        hr_local_end_node(&run->local, node, SIGKILL);
     }
     (void)hr_local_stop(&run->local); /* local->has_failed is a check of its own */
     return status;

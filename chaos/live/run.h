@@ -78,6 +78,11 @@ struct hr_run {
     const char *folder; /* for the cluster's files; NULL: a temporary one, which is removed where all went well */
     bool is_quiet;      /* prints no line for each strike */
     bool is_faketime;   /* nodes' wall clocks go wrong by libfaketime, instead of by the nodes' own word */
+    bool has_failover;  /* the load avoids nodes that are down, and a `stop` waits until all nodes serve */
+    bool ends_by_kill;  /* which saves the seconds that a whole cluster takes to stop */
+    /* Optional: replaces the nodes' files once their ports are known. Returns an exit status. */
+    int (*configure)(const void *user, const struct hr_local *local);
+    const void *user;
     struct hr_run_net {
         bool is_own; /* a network of its own, where faults act on packets; else they are the relays' */
         struct hr_local_links links;
@@ -89,6 +94,7 @@ struct hr_run {
     struct hr_syncs syncs;
     struct hr_run_name names[HR_LOCAL_NODES_MAX];
     struct hr_run_load *load;
+    uint64_t avoided; /* the nodes that the load avoids */
     struct hr_run_central central;
     struct hr_run_masked masked;
     struct hr_run_bounds bounds;
@@ -154,6 +160,12 @@ void hr_run_starve_begin(struct hr_run *run, const struct hr_strike_plan *strike
 void hr_run_starve_end(struct hr_run *run, const struct hr_strike_plan *strike);
 bool hr_run_starve_until(struct hr_run *run, hr_ns until);
 
+/* (run_failover.c) These do nothing unless run->has_failover. The load avoids a node from `leave` on, until `look`
+ * finds that it serves again. `await` goes on looking until the strike may be carried out. */
+void hr_run_failover_leave(struct hr_run *run, uint32_t node);
+void hr_run_failover_look(struct hr_run *run);
+void hr_run_failover_await(struct hr_run *run, const struct hr_strike_plan *strike);
+
 /* (run_central.c) Connects the load's plan to the workload and the central limiter. */
 HR_MUST bool hr_run_central_open(struct hr_run *run, struct hr_run_load_plan *plan, struct hr_problem *ret_problem);
 void hr_run_central_count_unanswered(struct hr_run *run); /* once the load is stopped */
@@ -203,8 +215,10 @@ void hr_run_print_load(const struct hr_run *run, FILE *out); /* one line, which 
 void hr_run_find(const struct hr_run *run, struct hr_findings *ret_findings);
 void hr_run_print(const struct hr_run *run);
 void hr_run_print_json(const struct hr_run *run);
+void hr_run_print_checks_json(const struct hr_run *run, FILE *out); /* its members "checks" and "held" */
 
 /* (run_html.c) As a page. */
 void hr_run_print_html(const struct hr_run *run, FILE *out);
+void hr_run_print_html_sections(const struct hr_run *run, FILE *out); /* for a page of several runs */
 
 #endif

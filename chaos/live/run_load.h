@@ -67,6 +67,10 @@ hr_ns hr_run_load_elapsed(const struct hr_run_load *load);
 /* The node that has answered last in a region, by its place in the plan; node_count: none has. */
 uint32_t hr_run_load_owner(struct hr_run_load *load, uint32_t region);
 
+/* A traffic avoids the nodes of this mask, as clients do that fail over. The requests of a region that has no other
+ * node go to the next region. */
+void hr_run_load_avoid(struct hr_run_load *load, uint64_t nodes);
+
 /* Ends the thread. */
 void hr_run_load_stop(struct hr_run_load *load);
 

@@ -11,6 +11,7 @@
 #define LATE_SLOTS 100     /* for answers that come after the end */
 
 _Static_assert(HR_LOCAL_NODES_MAX <= HR_LOAD_NODES_MAX, "every node is asked");
+_Static_assert(HR_LOCAL_NODES_MAX <= 64, "a mask has a bit for each node");
 
 struct hr_run_load {
     struct hr_run_load_plan plan;
@@ -23,6 +24,7 @@ struct hr_run_load {
     uint64_t start_ns;
     struct hr_wall start; /* the same instant */
     _Atomic uint32_t owners[HR_LOCAL_REGIONS_MAX];
+    _Atomic uint64_t avoided;
     struct hr_histogram latency[HR_PHASE_COUNT];
     uint32_t slot_count;
     struct hr_run_slot slots[]; /* slot_count for each node */
@@ -51,6 +53,22 @@ static uint64_t next_key(void *user, uint32_t node, uint64_t due_ns)
     return key;
 }
 
+static uint32_t choose_node(struct hr_run_load *load, uint32_t home)
+{
+    const struct hr_local_plan *cluster = load->plan.cluster;
+    uint64_t avoided = atomic_load(&load->avoided);
+    for (uint32_t i = 0; i < cluster->region_count; i++) {
+        uint32_t region = (home + i) % cluster->region_count, size = hr_local_plan_size(cluster, region);
+        for (uint32_t tries = 0; tries < size; tries++) {
+            uint32_t node = hr_local_plan_first(cluster, region) + load->turns[region]++ % size;
+            if ((avoided >> node & 1) == 0) {
+                return node;
+            }
+        }
+    }
+    return hr_local_plan_first(cluster, home);
+}
+
 static bool next_call(void *user, uint64_t until_ns, struct hr_load_call *ret_call)
 {
     struct hr_run_load *load = user;
@@ -58,7 +76,7 @@ static bool next_call(void *user, uint64_t until_ns, struct hr_load_call *ret_ca
     for (uint32_t region = 0; region < cluster->region_count; region++) {
         hr_ns due = hr_player_due(&load->player, region);
         if (due < (hr_ns)(until_ns - load->start_ns)) {
-            uint32_t node = region * cluster->nodes_each + load->turns[region]++ % cluster->nodes_each;
+            uint32_t node = choose_node(load, region);
             *ret_call = (struct hr_load_call){
                 .node = node, .key = hr_player_take(&load->player, region), .due_ns = load->start_ns + (uint64_t)due};
             offer(load, node, ret_call->key, due);
@@ -188,6 +206,7 @@ struct hr_run_load *hr_run_load_start(const struct hr_run_load_plan *plan, struc
     }
     load->plan = *plan;
     load->slot_count = slot_count;
+    atomic_init(&load->avoided, 0);
     for (uint32_t i = 0; i < HR_LOCAL_REGIONS_MAX; i++) {
         atomic_init(&load->owners[i], plan->cluster->node_count);
     }
@@ -212,6 +231,11 @@ hr_ns hr_run_load_elapsed(const struct hr_run_load *load)
 uint32_t hr_run_load_owner(struct hr_run_load *load, uint32_t region)
 {
     return atomic_load(&load->owners[region]);
+}
+
+void hr_run_load_avoid(struct hr_run_load *load, uint64_t nodes)
+{
+    atomic_store(&load->avoided, nodes);
 }
 
 void hr_run_load_stop(struct hr_run_load *load)

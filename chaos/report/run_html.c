@@ -203,3 +203,12 @@ void hr_run_print_html(const struct hr_run *run, FILE *out)
     (void)fputs("</pre>", out);
     hr_page_end(out);
 }
+
+void hr_run_print_html_sections(const struct hr_run *run, FILE *out)
+{
+    static struct page page;
+    page = (struct page){.run = run};
+    find_faults(&page);
+    put_checks(run, out);
+    put_comparison(&page, out);
+}

@@ -152,6 +152,22 @@ static void print_phase_json(const struct hr_run *run, const struct hr_run_phase
                  (unsigned long long)latency->max_ns / 1000);
 }
 
+void hr_run_print_checks_json(const struct hr_run *run, FILE *out)
+{
+    (void)fputs("\"checks\":[", out);
+    for (uint32_t i = 0; i < run->check_count; i++) {
+        const struct hr_run_check *check = &run->checks[i];
+        (void)fprintf(out, "%s{\"check\":\"%s\",\"bound\":\"%s\",\"measured\":\"%s\",\"held\":%s", i == 0 ? "" : ",",
+                      check->name, check->bound, check->measured, check->is_held ? "true" : "false");
+        if (check->example[0] != '\0') {
+            (void)fputs(",\"example\":", out);
+            hr_text_print_json(out, hr_span_of(check->example));
+        }
+        (void)fputc('}', out);
+    }
+    (void)fprintf(out, "],\"held\":%s", hr_run_has_held(run) ? "true" : "false");
+}
+
 void hr_run_print_json(const struct hr_run *run)
 {
     struct hr_findings findings;
@@ -167,16 +183,7 @@ void hr_run_print_json(const struct hr_run *run)
     (void)fputs("],", stdout);
     hr_run_find(run, &findings);
     hr_findings_print_json(&findings, stdout);
-    (void)fputs(",\"checks\":[", stdout);
-    for (uint32_t i = 0; i < run->check_count; i++) {
-        const struct hr_run_check *check = &run->checks[i];
-        (void)printf("%s{\"check\":\"%s\",\"bound\":\"%s\",\"measured\":\"%s\",\"held\":%s", i == 0 ? "" : ",",
-                     check->name, check->bound, check->measured, check->is_held ? "true" : "false");
-        if (check->example[0] != '\0') {
-            (void)fputs(",\"example\":", stdout);
-            hr_text_print_json(stdout, hr_span_of(check->example));
-        }
-        (void)putchar('}');
-    }
-    (void)printf("],\"held\":%s}\n", hr_run_has_held(run) ? "true" : "false");
+    (void)putchar(',');
+    hr_run_print_checks_json(run, stdout);
+    (void)puts("}");
 }

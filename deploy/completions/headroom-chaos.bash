@@ -7,6 +7,7 @@ _headroom_chaos_options() {
     case $1 in
     list | report) echo "--json $common" ;;
     run) echo "--seconds --schedule --rps --data --print --netns --faketime $shared $common" ;;
+    rehearse) echo "--faults --lasts --rps --report --json --strict $common" ;;
     links) echo "--netns $common" ;;
     sim)
         echo "--seed --seeds --hours --caps --schedule --faults --no-shrink --rps --keys --flush --workers --route" \
@@ -21,7 +22,12 @@ _headroom_chaos() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command=${COMP_WORDS[1]}
     COMPREPLY=()
     if [ "$COMP_CWORD" -eq 1 ]; then
-        mapfile -t COMPREPLY < <(compgen -W 'links list report run sim --help --version' -- "$word")
+        mapfile -t COMPREPLY < <(compgen -W 'links list rehearse report run sim --help --version' -- "$word")
+        return
+    fi
+    if [ "$command $previous" = 'rehearse --faults' ]; then
+        local drills='none crash restart cut dead-link region-loss clocks'
+        mapfile -t COMPREPLY < <(compgen -P "${word%"${word##*,}"}" -W "$drills" -- "${word##*,}")
         return
     fi
     case $previous in
@@ -67,6 +73,7 @@ _headroom_chaos() {
             compgen -f -- "$word"
         )
         ;;
+    rehearse:*) mapfile -t COMPREPLY < <(compgen -d -- "$word") ;;
     links:* | report:*) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;
     esac
 }

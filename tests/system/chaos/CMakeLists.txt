@@ -1,7 +1,7 @@
 # headroom-chaos from outside, mostly with real processes under faults.
 headroom_divide(masked Released)
 headroom_divide(own_limits Real manual=Docs.test_the_manual readme=Docs.test_the_man_page_and_the_readme)
-headroom_scripts(chaos chaos slow EXCEPT report transfers usage verdicts)
+headroom_scripts(chaos chaos slow EXCEPT rehearse report transfers usage verdicts)
 set_tests_properties(chaos/flood chaos/masked_released PROPERTIES FIXTURES_REQUIRED released_0.3.0)
 
 # The simulator's report, in a browser where there is one.
@@ -14,6 +14,11 @@ headroom_test(chaos/usage test_usage.py "${PROJECT_BINARY_DIR}")
 # What a verdict says.
 headroom_test(chaos/verdicts test_verdicts.py "${PROJECT_BINARY_DIR}" Simulated LABELS sim)
 headroom_test(chaos/verdicts_real test_verdicts.py "${PROJECT_BINARY_DIR}" Real LABELS chaos slow)
+
+# A copy of a folder of `headroom init`.
+headroom_test(chaos/rehearse test_rehearse.py "${PROJECT_BINARY_DIR}" Small LABELS chaos)
+headroom_test(chaos/rehearse_large test_rehearse.py "${PROJECT_BINARY_DIR}" Large LABELS chaos slow)
+set_tests_properties(chaos/rehearse_large PROPERTIES RUN_SERIAL ON TIMEOUT 900)
 
 # Stored counts in the simulator, under faults inside transfers.
 headroom_test(chaos/transfers test_transfers.py "${PROJECT_BINARY_DIR}" LABELS sim)

@@ -11,7 +11,7 @@ import unittest
 
 CHAOS = os.path.join(os.path.abspath(sys.argv[1]), "headroom-chaos")
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
-COMMANDS = ["links", "list", "report", "run", "sim"]
+COMMANDS = ["links", "list", "rehearse", "report", "run", "sim"]
 SIM = "sim --seeds 3 --lasts 20s --regions 1 --nodes 1 --rps 20 --json".split()
 NAMES = re.compile(r"(?m)^  ([a-z][a-z-]*) +\S")
 
