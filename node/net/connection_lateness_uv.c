@@ -1,4 +1,4 @@
-/* Lateness: a node without peers does not pace its reads, so a flood waits in the kernel and nothing is refused. To
+/* Lateness: where a node decides all checks itself, a flood waits in the kernel and nothing is refused. To
  * report that overload, it samples how long requests have waited to be read. */
 #include <netinet/tcp.h>
 
@@ -27,6 +27,9 @@ static uint32_t kernel_wait_ms(const struct hr_connection *connection)
 static bool is_late(const struct hr_connection *connection)
 {
     const struct hr_connections *all = connection->all;
+    if (all->config.peer != NULL) { /* it paces its reads, but refuses no check whose counters are its own */
+        return hr_connections_read_wait(all) >= LATE_MS * HR_NS_PER_MS;
+    }
 
     /* A pipeline's newest bytes are always recent. But all connections wait if one turn spans two samples. */
     if (all->pacing.turn_at < all->lateness.sample_at - LATE_MS * HR_NS_PER_MS) {
@@ -40,7 +43,7 @@ void hr_connection_sample_lateness(const struct hr_connection *connection, hr_ns
 {
     struct hr_connections *all = connection->all;
     struct hr_read_lateness *lateness = &all->lateness;
-    if (all->config.peer == NULL && is_late(connection)) {
+    if (is_late(connection)) {
         lateness->late_samples = hr_min(lateness->late_samples + 1, LATE_SAMPLES_MIN);
     } else if (lateness->late_samples > 0) {
         lateness->late_samples--;

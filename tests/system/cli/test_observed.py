@@ -215,6 +215,9 @@ class Flooded(Case):
         self.addCleanup(flood.kill)
         self.assertIn("overloaded", self.until(kinds, lambda found: "overloaded" in found or flood.poll() is not None))
 
+    def test_the_only_node_of_a_cluster_is_overloaded(self) -> None:
+        self.check_flood()
+
     def test_a_standalone_node_is_overloaded(self) -> None:
         file = "prod/nodes/eu-1/node.yaml"
         self.write(file, re.sub(r"(?m)^  (gossip:|tls:|bootstrap_expect:|join:|  - ).*\n", "", self.read(file)))
