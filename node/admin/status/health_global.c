@@ -111,19 +111,19 @@ static void check_refusals(const struct hr_core *first, struct hr_problems *prob
     if (refusals.has_share) {
         hr_problems_add(
             problems, HR_PROBLEM_REGIONS_REFUSED,
-            "Run that region's nodes with its weight set to 0, until status shows adopted. If it is lost for good, "
-            "run: headroom region remove REGION --lost",
+            "Run that region's nodes with its weight set to 0, until status --all shows adopted. If it is lost for "
+            "good, run: headroom region remove REGION --lost",
             "It keeps the region %.*s, which its node file lacks, because that still has a share of the strict caps.",
             (int)name.bytes, name.at);
     } else if (name.bytes > 0) {
         hr_problems_add(problems, HR_PROBLEM_REGIONS_REFUSED,
-                        "When status shows adopted, stop that region's nodes, and restart the others in turn.",
+                        "When status --all shows adopted, stop that region's nodes, and restart the others in turn.",
                         "It keeps the region %.*s, which has no share any more, until its next start.", (int)name.bytes,
                         name.at);
     }
     if (refusals.holds_weights) {
         hr_problems_add(
-            problems, HR_PROBLEM_REGIONS_REFUSED, "Put it back into the limits file until status shows adopted.",
+            problems, HR_PROBLEM_REGIONS_REFUSED, "Put it back into the limits file until status --all shows adopted.",
             "The old weights stay in force, because a strict quota or window with counts is missing from the limits.");
     }
 }

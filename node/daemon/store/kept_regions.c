@@ -66,7 +66,7 @@ static bool keep(struct hr_node_config *config, const struct hr_region_config *r
     }
     hr_problem_what(problem,
                     "the node file lacks %s%s, which still has a share of the strict caps: put it back with weight 0 "
-                    "until status shows adopted, or until you have removed it with --lost",
+                    "until status --all shows adopted, or until you have removed it with --lost",
                     has_name ? "the region " : "a region", region->name);
     hr_problem_where(problem, "regions");
     return false;
