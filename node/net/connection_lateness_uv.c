@@ -28,7 +28,7 @@ static bool is_late(const struct hr_connection *connection)
 {
     const struct hr_connections *all = connection->all;
     if (all->config.peer != NULL) { /* it paces its reads, but refuses no check whose counters are its own */
-        return hr_connections_read_wait(all) >= LATE_MS * HR_NS_PER_MS;
+        return all->pacing.last_turn_wait_ns >= LATE_MS * HR_NS_PER_MS;
     }
 
     /* A pipeline's newest bytes are always recent. But all connections wait if one turn spans two samples. */
