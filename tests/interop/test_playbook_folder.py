@@ -25,6 +25,7 @@ from ansible_collections.headroom.cluster.plugins.modules import node as steps
 from ansible_collections.headroom.cluster.plugins.plugin_utils import folder, membership, node_file, plan, risks
 
 os.environ["PATH"] = f"{pathlib.Path(sys.argv[1]).resolve()}:{os.environ['PATH']}"
+os.environ["RES_OPTIONS"] = "attempts:0"  # init and config check look names up; glibc then asks no DNS server
 MACHINES = {"eu-1": "a", "eu-2": "b", "us-1": "c"}
 
 
@@ -46,6 +47,13 @@ class Case(unittest.TestCase):
 
 
 class Folder(Case):
+    def test_an_added_region_with_a_weight_does_not_start_alone(self):
+        subprocess.run(["headroom", "init", "prod", "--add", "ap=d"], check=True, stdout=subprocess.DEVNULL)
+        self.put("shared/node.yaml", "regions: {eu: {weight: 1}, us: {weight: 1}, ap: {weight: 1}}")
+        nodes = folder.check(pathlib.Path("prod"), MACHINES | {"ap-1": "d"}, {}, lambda path: path)[0]
+        self.assertIn("leaves out", membership.find_skipped_step(nodes, [plan.Plan("ap-1", "ap", "start")])[0])
+        self.assertEqual(membership.find_skipped_step(nodes, [plan.Plan("us-1", "us", "start")]), [])
+
     def test_without_shared_settings_a_node_gets_its_own_file(self):
         for text in "", "# nothing\n", "---\n", "{}":
             self.put("shared/node.yaml", text)
@@ -289,7 +297,8 @@ class Limits(unittest.TestCase):
 import json, pathlib, sys
 from ansible_collections.headroom.cluster.plugins.modules import node
 node.ETC = pathlib.Path("prod/nodes/eu-1")
-job = node.Job("eu-1", "eu", {"eu-1": ""}, "data", "limits.yaml", "tokens", [], 1, **json.loads(sys.argv[1]))
+peers = {"eu-1": (node.ETC / "client/nodes").read_text().strip()}
+job = node.Job("eu-1", "eu", peers, "data", "limits.yaml", "tokens", [], 1, **json.loads(sys.argv[1]))
 try:
     print(json.dumps(node.compare_limits(job, pathlib.Path("new"))))
 except node.Failure as failure:
@@ -317,6 +326,11 @@ except node.Failure as failure:
         pathlib.Path("new/limits.yaml").write_text(limits)
         return json.loads(subprocess.check_output(["/usr/bin/python3", "-B", "-c", self.COMPARE, json.dumps(job)],
                                                   env=os.environ | {"PYTHONPATH": sys.path[0]}))
+
+    def test_a_node_resumes_with_the_limits_that_the_others_have(self):
+        job = {"action": "resume", "with_reload": ["limits.yaml"]}
+        self.assertEqual(self.compare(self.OLD, **job)["with_restart"], ["limits.yaml"])
+        self.assertNotIn("with_restart", self.compare(self.OLD.replace("9/day", "8/day"), **job))
 
     def test_conditions_are_shown_without_the_values_that_may_be_secret(self):
         new = self.OLD.replace("key-1", """'a"}key-2'""").replace("9/day", "8/day").replace("200%", "300%")

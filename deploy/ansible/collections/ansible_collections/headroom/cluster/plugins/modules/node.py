@@ -145,6 +145,9 @@ def compare_limits(job: Job, folder: pathlib.Path) -> Result:
     has_changes = answer["changes"] or answer["sections"]
     if has_changes and job.switches_limits:
         raise Failure(SWITCH_REFUSAL)
+    if job.action == "resume" and is_edited and not has_changes:  # the others have it, so the node would wait for it
+        findings["with_restart"] = [*job.with_restart, job.limits]
+        findings["with_reload"] = [name for name in job.with_reload if name != job.limits]
     if has_changes or is_edited:
         text = region.headroom("limits", "diff", folder / job.limits, *peers, etc=profile_in).stdout
         findings["limits"] = conditions.redact(text.splitlines()[:-1], job.safe_attributes)  # the last one sums up

@@ -29,6 +29,7 @@ class Node:
     text: str  # of the node file that its machine gets
     settings: Settings
     sources: dict[str, pathlib.Path]  # its other files
+    own_weights: dict[str, str]  # without the shared settings
 
 
 class Folder:
@@ -60,7 +61,8 @@ class Folder:
     def read_node(self, name: str) -> Node:
         folder = self.path / "nodes" / name
         text = read_text(folder / NODE_FILE, self.decrypted)
-        settings = node_file.merge(node_file.parse(text, str(folder / NODE_FILE)), self.shared_settings)
+        own_settings = node_file.parse(text, str(folder / NODE_FILE))
+        settings = node_file.merge(own_settings, self.shared_settings)
         if self.shared_settings:
             text = (f"# Written by the playbook, from nodes/{name}/node.yaml and shared/node.yaml of the cluster's "
                     f"folder.\n{node_file.dump(settings)}")
@@ -68,7 +70,7 @@ class Folder:
         del own[NODE_FILE]
         for file in own.keys() & self.shared.keys():
             self.check_copy(own[file], file)
-        return Node(name, text, settings, own | self.shared)
+        return Node(name, text, settings, own | self.shared, node_file.weights(own_settings))
 
     def check_copy(self, copy: pathlib.Path, name: str) -> None:
         """An edit of a copy, such as a revoked token, must not be ignored in silence."""
@@ -137,7 +139,8 @@ class Folder:
                        sources={name: str(path) for name, path in node.sources.items()},
                        digests={name: self.digest(path) for name, path in node.sources.items()} |
                        {NODE_FILE: hashlib.sha256(node.text.encode()).hexdigest()},
-                       package=package, package_digest=package_digest, version=version)
+                       package=package, package_digest=package_digest, version=version,
+                       is_of_added_region=node.own_weights.get(region_of[node.name]) == "0")
                 for node in self.nodes]
 
 

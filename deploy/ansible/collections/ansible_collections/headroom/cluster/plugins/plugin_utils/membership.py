@@ -39,7 +39,8 @@ def find_early_start(weights: dict[str, str], nodes: list[Wanted], plans: list[P
     names = {plan.name for plan in plans}
     for region in sorted({plan.region for plan in plans} - {plan.region for plan in plans if plan.old_weights}):
         left_out = [node.name for node in nodes if node.region != region and node.name not in names]
-        if weights.get(region) == "0" and left_out:
+        is_added = weights.get(region) == "0" or any(node.is_of_added_region for node in nodes if node.region == region)
+        if is_added and left_out:
             return [f"All nodes must know the region {region} before it starts, but this run leaves out: "
                     f"{', '.join(left_out)}.", f"Run the playbook without --limit. {step(1, 'add-a-region')}"]
     return []

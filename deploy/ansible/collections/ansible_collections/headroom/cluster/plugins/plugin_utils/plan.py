@@ -20,6 +20,7 @@ class Wanted:
     package: str  # empty: the machine keeps the one that it has
     package_digest: str
     version: str
+    is_of_added_region: bool = False  # `init --add` has created its region, with weight 0
 
     def settings(self) -> Settings:
         return node_file.parse(self.node_file, self.name)
