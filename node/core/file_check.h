@@ -5,7 +5,7 @@
  *
  * - One serving member with the same file ends the check, because a rollout may be half done.
  * - The node does not wait if the nodes with its file are a majority, because the others cannot serve without them.
- * - A member that is itself starting counts only for HR_FILE_CHECK_GRACE_NS, because it may need this node's vote.
+ * - A member without a majority counts only for HR_FILE_CHECK_GRACE_NS, because it may need this node's vote.
  *
  * The placement check (placement_check.h) carries the messages. Thread: the first worker's. Pure. Memory: the struct,
  * zero-filled at first. */

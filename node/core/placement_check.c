@@ -97,8 +97,7 @@ static void answer_file(struct hr_core *first, uint32_t member, hr_ns now)
         return;
     }
     const enum hr_wait_reason reason = hr_ownership_wait_state(first->ownership).reason;
-    const bool serves =
-        reason == HR_WAIT_NONE || (reason != HR_WAIT_LIMITS && hr_ownership_has_majority(first->ownership, now));
+    const bool serves = reason != HR_WAIT_LIMITS && hr_ownership_has_majority(first->ownership, now);
 
     uint8_t body[FILE_BYTES];
     struct hr_le_writer out = hr_le_writer_of(body, sizeof(body));

@@ -132,10 +132,23 @@ static void set_file_version(struct hr_control *control, struct hr_wall accepted
     control->is_file_version_set = true;
 }
 
+/* True if the limits file differs from the copy only in such things as comments. */
+static bool has_limits_of_copy(const struct hr_control *control, const char *data)
+{
+    const char *path = control->config->limits;
+    struct hr_limits_file *copy = parse_copy(read_copy(data), path, false);
+    struct hr_limits_file *file = parse_copy(read_bytes(path), path, false);
+    const bool has = copy != NULL && file != NULL && hr_limits_digest_file(copy) == hr_limits_digest_file(file);
+    hr_limits_file_free(copy);
+    hr_limits_file_free(file);
+    return has;
+}
+
 void hr_accepted_limits_ask_region(struct hr_control *control, const char *data, enum hr_accepted_copy copy)
 {
     const struct hr_wall now = hr_clock_now(control->clock).wall;
-    const bool runs_copy = copy == HR_ACCEPTED_SAME || control->has_reload_fault;
+    const bool runs_copy = copy == HR_ACCEPTED_SAME || control->has_reload_fault ||
+                           (copy == HR_ACCEPTED_DIFFERS && has_limits_of_copy(control, data));
     set_file_version(control, runs_copy ? time_of_copy(data, now) : now);
     if (runs_copy) {
         hr_file_check_open(control->cores[0]);

@@ -54,7 +54,7 @@ static void log_newer_file(const struct hr_control *control, uint32_t member)
         control, HR_LOG_ERROR, "limits_outdated",
         HR_LOG_FIELDS(hr_log_text("member", hr_span_of(hr_core_members(control->cores[0])->all[member].name)),
                       hr_log_text("what", HR_SPAN("that member has a newer limits file, so this node takes "
-                                                  "no partitions: give it that file, and reload it"))));
+                                                  "no partitions: give it that file, and restart it"))));
 }
 
 static void log_refusal(const struct hr_control *control, const struct hr_placement_conflict *difference)

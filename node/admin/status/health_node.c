@@ -24,7 +24,7 @@ static const char *advice_for(enum hr_wait_reason reason)
     case HR_WAIT_MEMBERS:
         return "Start those nodes. For each that is gone for good, run: headroom members forget NAME";
     case HR_WAIT_LIMITS:
-        return "Give it the limits file of the other nodes, " HR_ADVICE_RELOAD;
+        return "Give it the limits file of the other nodes, and run: systemctl restart headroomd";
     case HR_WAIT_MAJORITY:
         return HR_ADVICE_START_OTHERS;
     case HR_WAIT_NONE:

@@ -98,6 +98,7 @@ class OldLimits(three_nodes.Case):
         self.start("eu-3")
         self.assert_third_waits()
         self.stop("eu-3")
+        self.write("eu-3/limits.yaml", f"# A comment is no change.\n{OLD}")
         self.start("eu-3")
         self.assert_third_waits()
         self.reload(f"# A comment is no difference.\n{NEW}", "eu-3")

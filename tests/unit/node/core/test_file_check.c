@@ -82,6 +82,7 @@ static void a_rollout_that_is_half_done_goes_on(void **state)
     run((struct scenario){"brr", "211", "sss"});
     run((struct scenario){"rrrrb", "22211", "sssss"});
     run((struct scenario){"rbb", "211", "sss"});
+    run((struct scenario){"rbd", "211", "ss-"});
 }
 
 static void a_cold_start_does_not_stall(void **state)
