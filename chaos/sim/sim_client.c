@@ -250,9 +250,10 @@ static void ask_again(struct hr_sim *sim, const struct hr_sim_query *ask, uint32
     hr_sim_put(sim, sim->at + in, HR_SIM_ASK, 0, slot);
 }
 
+/* For a request's last try. */
 static void count_unanswered(struct hr_sim *sim, const struct hr_sim_query *ask)
 {
-    if (is_check(ask)) {
+    if (is_check(ask) && !ask->was_answered) {
         hr_sim_compare_unanswered(sim, ask);
     }
 }
@@ -263,12 +264,13 @@ static void lose(struct hr_sim *sim, uint32_t slot)
 {
     struct hr_sim_query *ask = hr_sim_ask_at(sim, slot);
     sim->outcome->counts.lost++;
-    count_unanswered(sim, ask);
     hr_sim_fold(sim, 3);
     note_lost(sim, ask);
     hr_routes_forget(&sim->routes, ask->node, ask->shape);
     if (is_check(ask) && ask->tries < HR_SIM_TRIES_MAX) {
         ask_again(sim, ask, draw_node(sim, sim->members[ask->node].region), RETRY_NS);
+    } else {
+        count_unanswered(sim, ask);
     }
     free_ask(sim, slot);
 }
@@ -315,7 +317,9 @@ static void act_on_decision(struct hr_sim *sim, const struct hr_sim_query *ask)
         ask_again(sim, ask, ask->node, told->retry_after_ms * HR_NS_PER_MS);
     }
     if (ask->id != 0 && ask->tries < HR_SIM_TRIES_MAX && hr_rng_chance(&sim->rng, 1, AGAIN_ONE_IN)) {
-        ask_again(sim, ask, ask->node, hr_random_between(&sim->rng, HR_NS_PER_MS, 3 * HR_NS_PER_S));
+        struct hr_sim_query repeat = *ask;
+        repeat.was_answered = true;
+        ask_again(sim, &repeat, ask->node, hr_random_between(&sim->rng, HR_NS_PER_MS, 3 * HR_NS_PER_S));
     }
 }
 

@@ -58,6 +58,7 @@ struct hr_sim_query {
     bool is_booked; /* an earlier try of this adjustment has changed a counter, so its id is remembered */
     bool is_release, is_waiting, was_slowed, is_surely_there;
     bool is_turned_away; /* its node did not answer requests yet, so it cost nothing */
+    bool was_answered;   /* it repeats an id that has had its decision */
     bool is_joint;       /* see hr_bounds_query */
     bool is_look;        /* an audit's, for this invariant: */
     enum hr_check check;
