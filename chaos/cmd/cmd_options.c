@@ -23,7 +23,7 @@ struct hr_operands hr_chaos_parse(int argc, char **argv, const struct hr_help *h
          .must = "be a time such as 90s or 10m"},
         {"report", "FILE", "write an HTML report of the (last) run", .text = &options->report_path},
         {"json", NULL, "print each run as a line of JSON", .flag = &options->is_json},
-        {"strict", NULL, "exit with 1 if a limit was left untested", .flag = &options->is_strict},
+        {"strict", NULL, "exit with 1 if a limit, its bound or a fault was left untested", .flag = &options->is_strict},
         {0},
     };
     return hr_options_parse(argc, argv, help, own, shared);

@@ -44,7 +44,8 @@ static int tell(const struct hr_rehearsal *rehearsal, const struct hr_chaos_opti
         !hr_page_write(options->report_path, hr_rehearsal_print_html, rehearsal, &problem)) {
         return hr_cmd_fail(&problem);
     }
-    bool is_incomplete = options->is_strict && hr_rehearsal_untested(rehearsal) > 0;
+    bool is_incomplete =
+        options->is_strict && (hr_rehearsal_untested(rehearsal) > 0 || hr_rehearsal_caveats(rehearsal).text[0] != '\0');
     return hr_rehearsal_has_held(rehearsal) && !is_incomplete ? HR_EXIT_DONE : HR_EXIT_FAILED;
 }
 
@@ -61,7 +62,7 @@ int hr_chaos_rehearse(int argc, char **argv)
          .max = HR_SIM_RPS_MAX},
         {"report", "FILE", "write an HTML report", .text = &options.report_path},
         {"json", NULL, "print the result as a line of JSON", .flag = &options.is_json},
-        {"strict", NULL, "exit with 1 if a limit was left untested", .flag = &options.is_strict},
+        {"strict", NULL, "exit with 1 if a limit, its bound or a fault was left untested", .flag = &options.is_strict},
         {0},
     };
     const struct hr_operands operands = hr_options_parse(argc, argv, &help, table, NULL);

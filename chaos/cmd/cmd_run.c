@@ -144,7 +144,7 @@ static int tell(const struct hr_run *run, const struct hr_chaos_options *options
     if (options->report_path != NULL && !hr_page_write(options->report_path, put_page, run, &problem)) {
         return hr_cmd_fail(&problem);
     }
-    return options->is_strict && hr_comparisons_untested(&run->central.results) > 0 ? HR_EXIT_FAILED : status;
+    return options->is_strict && hr_run_is_incomplete(run) ? HR_EXIT_FAILED : status;
 }
 
 static void write_command(const char *name, const struct options *options, char text[HR_CHAOS_COMMAND_BYTES])

@@ -469,7 +469,7 @@ static bool add_to_sum(struct run *run, const struct hr_sim_told *told)
     bool has_failed = told->outcome->first != HR_CHECK_COUNT;
     run->failed += has_failed;
     run->passed += !has_failed;
-    run->incomplete += hr_comparisons_untested(&told->outcome->central) > 0;
+    run->incomplete += hr_sim_is_incomplete(told);
     run->simulated_ns += told->options->lasts_ns;
     for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         run->strikes[strike] += told->outcome->strikes[strike];
@@ -572,7 +572,7 @@ static void print_sum(const struct run *run)
     hr_sim_print_sum(&run->sum, run->unanswered, run->checked, stdout);
     hr_sim_print_usage(&run->usage, stdout);
     if (run->incomplete > 0) {
-        (void)printf("%" PRIu64 " seeds left a limit untested\n", run->incomplete);
+        (void)printf("%" PRIu64 " seeds left a limit or a fault untested\n", run->incomplete);
     }
     (void)printf("%" PRIu64 " seeds passed, %" PRIu64 " failed; faults never injected:", run->passed, run->failed);
     bool struck_all = true;

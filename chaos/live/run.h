@@ -213,6 +213,8 @@ void hr_run_strike_title(const struct hr_run *run, const struct hr_strike_plan *
 void hr_run_print_strike(const struct hr_run *run, const struct hr_strike_plan *strike);
 void hr_run_print_load(const struct hr_run *run, FILE *out); /* one line, which is valid HTML too */
 void hr_run_find(const struct hr_run *run, struct hr_findings *ret_findings);
+struct hr_caveats hr_run_caveats(const struct hr_run *run);
+bool hr_run_is_incomplete(const struct hr_run *run); /* it has an untested limit or a caveat */
 void hr_run_print(const struct hr_run *run);
 void hr_run_print_json(const struct hr_run *run);
 void hr_run_print_checks_json(const struct hr_run *run, FILE *out); /* its members "checks" and "held" */

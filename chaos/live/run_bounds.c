@@ -197,6 +197,7 @@ static void count_limit(struct hr_run *run, const struct hr_limit *limit, const 
         bounds->violated += is_violated;
     } else if (limit->mode != HR_SHADOW) {
         hr_findings_append(bounds->unjudged, name);
+        bounds->is_unjudged[limit - run->limits->limits] = true;
     }
 }
 

@@ -36,7 +36,8 @@ struct hr_run_bounds {
 
     uint32_t judged, violated; /* limits */
     char example[256];
-    char unjudged[HR_NOTE_BYTES]; /* the names of the other enforced limits */
+    char unjudged[HR_NOTE_BYTES];    /* the names of the other enforced limits */
+    bool is_unjudged[HR_LIMITS_MAX]; /* the same limits, by their index in the file */
 };
 
 HR_MUST bool hr_run_bounds_open(struct hr_run *run, struct hr_problem *ret_problem);

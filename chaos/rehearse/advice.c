@@ -5,6 +5,7 @@
 
 #include "base/minmax.h"
 #include "chaos/rehearse/rehearsal.h"
+#include "chaos/rehearse/strict_rules.h"
 
 #define ADMITTED_PPM_MIN 10000 /* answers that arrive out of order can cause a smaller difference */
 
@@ -21,8 +22,7 @@ static const struct hr_tradeoff loose = {
     "cap: loose, on_partition: whole",
     "the limit can be exceeded, in a split by all that is left, and it can have no reserve or slack"};
 static const struct hr_tradeoff strict = {
-    "cap: strict",
-    "a region denies early until it has borrowed more, and the limit can have no on_partition, tiers or overrides"};
+    "cap: strict", "a region denies early until it has borrowed more, and the limit can have no on_partition"};
 static const struct hr_tradeoff no_slack = {"slack: 0%", "a burst that moves between regions is denied sooner"};
 static const struct hr_tradeoff local = {
     "on_unavailable: local", "while an owner is silent, a customer can exceed the limit by half of what is left"};
@@ -30,6 +30,10 @@ static const struct hr_tradeoff allow = {"on_unavailable: allow", "while an owne
 static const struct hr_tradeoff exact = {
     "durability: reserved, on_unavailable: deny",
     "requests can wait for the disk, and a crashed node's keys are denied for about 1.5 s and can lose some units"};
+static const struct hr_tradeoff deny = {"on_unavailable: deny", "while an owner is silent, its keys are denied"};
+static const struct hr_tradeoff only_loose = {NULL, "Only a strict cap prevents that, and this limit cannot be one"};
+static const struct hr_tradeoff unreserved = {NULL,
+                                              "A retry budget cannot be reserved, so a crash can lose its counts"};
 static const struct hr_tradeoff lone_clock = {NULL, "A cluster of one region follows its own clocks, so run NTP"};
 static const struct hr_tradeoff timing = {
     NULL,
@@ -58,22 +62,33 @@ static const struct hr_tradeoff *against_denials(const struct hr_limit *limit, e
     return limit->on_unavailable == HR_UNAVAILABLE_DENY ? &local : &allow;
 }
 
+static const struct hr_tradeoff *against_lost_owner(const struct hr_limit *limit)
+{
+    if (!hr_algorithm_has_twin(limit->rule.algorithm)) {
+        return &exact;
+    }
+    return limit->on_unavailable != HR_UNAVAILABLE_DENY ? &deny : &unreserved;
+}
+
 static const struct hr_tradeoff *against_admissions(const struct hr_limit *limit, enum hr_drill drill, bool has_regions)
 {
     if (!has_regions && drill == HR_DRILL_CLOCKS && hr_follows_wall_clock(limit)) {
         return &lone_clock;
     }
     if (loses_owner(drill) && (limit->durability == HR_MEMORY || limit->on_unavailable == HR_UNAVAILABLE_ALLOW)) {
-        return &exact;
+        return against_lost_owner(limit);
     }
     if (has_regions && hr_limit_is_loose(limit)) {
-        return drill == HR_DRILL_CUT && limit->on_partition != HR_PARTITION_SHARE ? &share : &strict;
+        if (drill == HR_DRILL_CUT && limit->on_partition != HR_PARTITION_SHARE) {
+            return &share;
+        }
+        return hr_limit_can_be_strict(limit) ? &strict : &only_loose;
     }
     if (has_regions && limit->slack_ppm > 0) {
         return &no_slack;
     }
     bool is_exact = limit->durability == HR_RESERVED && limit->on_unavailable == HR_UNAVAILABLE_DENY;
-    return loses_owner(drill) && !is_exact ? &exact : &timing;
+    return loses_owner(drill) && !is_exact ? against_lost_owner(limit) : &timing;
 }
 
 /* --- the worst cells --- */

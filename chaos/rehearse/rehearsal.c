@@ -81,6 +81,24 @@ static void mark_untested(struct hr_comparisons *results)
     }
 }
 
+/* The central limiter also counts a regional limit in each region, so no cell shows this. */
+static void note_regional_quotas(struct hr_rehearsal *rehearsal)
+{
+    char names[HR_NOTE_BYTES] = "";
+    for (uint32_t i = 0; i < rehearsal->limits->limit_count; i++) {
+        const struct hr_limit *limit = &rehearsal->limits->limits[i];
+        if (limit->scope == HR_SCOPE_REGION && limit->rule.algorithm == HR_QUOTA) {
+            hr_findings_append(names, hr_rehearsal_cell(rehearsal->columns, i)->name);
+        }
+    }
+    if (names[0] != '\0') {
+        hr_notes_add(&rehearsal->notes,
+                     "in region-loss, customers who move get a fresh quota, which the table does not count; "
+                     "to prevent that, use `scope: global` for: %s",
+                     names);
+    }
+}
+
 static void add_notes(struct hr_rehearsal *rehearsal)
 {
     char missed[HR_NOTE_BYTES] = "", slow[HR_NOTE_BYTES] = "";
@@ -91,6 +109,9 @@ static void add_notes(struct hr_rehearsal *rehearsal)
         }
         if (hr_histogram_quantile(&run->latency[HR_PHASE_CALM], 900) > SLOW_NS) {
             hr_findings_append(slow, run->scenario.name);
+        }
+        if (rehearsal->columns[i].drill == HR_DRILL_REGION) {
+            note_regional_quotas(rehearsal);
         }
         if (run->bounds.unjudged[0] != '\0') {
             hr_notes_add(&rehearsal->notes, "in %s, compared but held to no bound: %s", run->scenario.name,
@@ -181,6 +202,21 @@ bool hr_rehearsal_has_held(const struct hr_rehearsal *rehearsal)
         has_held &= hr_run_has_held(rehearsal->columns[i].run);
     }
     return has_held;
+}
+
+struct hr_caveats hr_rehearsal_caveats(const struct hr_rehearsal *rehearsal)
+{
+    char names[HR_NOTE_BYTES] = "";
+    for (uint32_t limit = 0; limit < rehearsal->limits->limit_count; limit++) {
+        for (uint32_t i = 0; i < rehearsal->column_count; i++) {
+            const struct hr_limit_comparison *cell = hr_rehearsal_cell(&rehearsal->columns[i], limit);
+            if (rehearsal->columns[i].run->bounds.is_unjudged[limit] && !cell->is_untested) {
+                hr_findings_append(names, cell->name);
+                break;
+            }
+        }
+    }
+    return hr_caveats_of(names, 0); /* a missed fault leaves its column untested */
 }
 
 uint32_t hr_rehearsal_untested(const struct hr_rehearsal *rehearsal)

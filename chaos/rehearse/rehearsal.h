@@ -37,6 +37,9 @@ bool hr_rehearsal_has_held(const struct hr_rehearsal *rehearsal);
 /* The number of limits that are untested in some column. */
 uint32_t hr_rehearsal_untested(const struct hr_rehearsal *rehearsal);
 
+/* Names the limits that some column tested but held to no bound. */
+struct hr_caveats hr_rehearsal_caveats(const struct hr_rehearsal *rehearsal);
+
 static inline const struct hr_limit_comparison *hr_rehearsal_cell(const struct hr_rehearsal_column *column,
                                                                   uint32_t limit)
 {

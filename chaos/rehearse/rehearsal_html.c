@@ -100,7 +100,9 @@ void hr_rehearsal_print_html(const void *of, FILE *out)
     hr_page_time((hr_ns)rehearsal->lasts_ns, out);
     (void)fputs(" for each fault, limits: ", out);
     hr_page_text(hr_span_of(rehearsal->copy.limits), out);
-    hr_page_badge(hr_rehearsal_has_held(rehearsal), "Guarantees held", hr_rehearsal_untested(rehearsal), out);
+    const struct hr_caveats caveats = hr_rehearsal_caveats(rehearsal);
+    hr_page_badge(hr_rehearsal_has_held(rehearsal), "Guarantees held", hr_rehearsal_untested(rehearsal), caveats.text,
+                  out);
     put_table(rehearsal, out);
     put_advice(rehearsal, out);
     put_notes(&rehearsal->notes, out);

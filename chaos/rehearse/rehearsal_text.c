@@ -98,5 +98,6 @@ void hr_rehearsal_print(const struct hr_rehearsal *rehearsal, FILE *out)
     if (untested > 0) {
         (void)fprintf(out, "; %u limit%s left untested", untested, untested == 1 ? " was" : "s were");
     }
-    (void)fputc('\n', out);
+    const struct hr_caveats caveats = hr_rehearsal_caveats(rehearsal);
+    (void)fprintf(out, "%s\n", caveats.text);
 }

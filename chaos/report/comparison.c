@@ -114,6 +114,20 @@ void hr_findings_print_untested(const struct hr_comparisons *central, FILE *out)
     }
 }
 
+struct hr_caveats hr_caveats_of(const char *unjudged_limits, uint64_t missed_faults)
+{
+    struct hr_caveats caveats = {""};
+    if (unjudged_limits[0] != '\0') {
+        (void)snprintf(caveats.text, sizeof(caveats.text), "; no bound was checked for: %s", unjudged_limits);
+    }
+    if (missed_faults > 0) {
+        size_t used = strlen(caveats.text);
+        (void)snprintf(caveats.text + used, sizeof(caveats.text) - used, "; faults not injected: %" PRIu64,
+                       missed_faults);
+    }
+    return caveats;
+}
+
 void hr_percent_text(uint64_t part, uint64_t whole, char ret_text[HR_PERCENT_TEXT_BYTES])
 {
     if (part == 0 || whole == 0) {

@@ -25,7 +25,7 @@ void hr_findings_add_gaps(struct hr_findings *findings, const struct hr_limits_f
 
 /* Adds "WHAT: COUNT" unless the count is 0. */
 void hr_findings_add_count(struct hr_findings *findings, uint64_t count, const char *what);
-#define HR_FINDINGS_UNANSWERED "requests that got an error or no answer"
+#define HR_FINDINGS_UNANSWERED "attempts that got an error or no answer"
 
 /* Adds "WHAT: NAMES" for the limits that pass the test, if any does. */
 void hr_findings_add_limits(struct hr_findings *findings, const struct hr_limits_file *limits,
@@ -37,6 +37,12 @@ void hr_findings_append(char list[HR_NOTE_BYTES], const char *name);
 
 /* Prints ", but left untested: NAMES", as the end of a verdict, if any limit was. */
 void hr_findings_print_untested(const struct hr_comparisons *central, FILE *out);
+
+/* What a verdict adds to its untested limits, as clauses that each start with "; ". It is empty or fails --strict. */
+struct hr_caveats {
+    char text[HR_NOTE_BYTES + 96]; /* valid HTML too */
+};
+struct hr_caveats hr_caveats_of(const char *unjudged_limits, uint64_t missed_faults);
 
 /* As "1.42 %", rounded up so that a single wrong decision shows. */
 #define HR_PERCENT_TEXT_BYTES 32

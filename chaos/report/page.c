@@ -72,14 +72,16 @@ void hr_page_begin(const char *title, FILE *out)
     (void)fputs("</h1><p class=\"soft\">", out);
 }
 
-void hr_page_badge(bool has_held, const char *held, uint32_t untested, FILE *out)
+void hr_page_badge(bool has_held, const char *held, uint32_t untested, const char *caveats, FILE *out)
 {
     (void)fputs("</p></div><span id=\"verdict\" class=\"badge ", out);
     if (!has_held) {
         (void)fputs("bad\">Violated", out);
     } else if (untested > 0) {
-        (void)fprintf(out, "soft\" style=\"white-space:normal\">%u limit%s untested; %s", untested,
-                      untested == 1 ? "" : "s", held);
+        (void)fprintf(out, "soft\" style=\"white-space:normal\">%u limit%s untested; %s%s", untested,
+                      untested == 1 ? "" : "s", held, caveats);
+    } else if (caveats[0] != '\0') {
+        (void)fprintf(out, "soft\" style=\"white-space:normal\">%s%s", held, caveats);
     } else {
         (void)fprintf(out, "good\">%s", held);
     }

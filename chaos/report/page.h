@@ -26,8 +26,8 @@ void hr_page_time(hr_ns time, FILE *out);          /* 90 s, 5 min, 2 h 30 min */
 
 /* Up to the heading, which is `title`; a paragraph about it is to follow, and then the badge. */
 void hr_page_begin(const char *title, FILE *out);
-/* Ends the heading with `held` and the number of untested limits, or with "Violated". */
-void hr_page_badge(bool has_held, const char *held, uint32_t untested, FILE *out);
+/* Ends the heading with `held`, the number of untested limits and the caveats (HTML), or with "Violated". */
+void hr_page_badge(bool has_held, const char *held, uint32_t untested, const char *caveats, FILE *out);
 void hr_page_figures_begin(FILE *out);
 void hr_page_figure(uint64_t value, const char *what, FILE *out);
 void hr_page_figures_end(FILE *out);

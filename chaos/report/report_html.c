@@ -28,7 +28,8 @@ static void put_head(const struct hr_sim_told *told, FILE *out)
     (void)fputs(", limits: ", out);
     put_string(told->limits_name, out);
     (void)fprintf(out, "<br>Load: %s", hr_sim_load_name(options));
-    hr_page_badge(has_held, held, hr_comparisons_untested(&told->outcome->central), out);
+    const struct hr_caveats caveats = hr_sim_caveats(told);
+    hr_page_badge(has_held, held, hr_comparisons_untested(&told->outcome->central), caveats.text, out);
 }
 
 static void put_figures(const struct hr_sim_told *told, FILE *out)

@@ -77,7 +77,8 @@ static void put_head(const struct page *page, FILE *out)
     hr_page_text(hr_span_of(run->limits_path != NULL ? run->limits_path : "the scenario's"), out);
     (void)fputs("<br>", out);
     hr_run_print_load(run, out);
-    hr_page_badge(hr_run_has_held(run), held, hr_comparisons_untested(&run->central.results), out);
+    const struct hr_caveats caveats = hr_run_caveats(run);
+    hr_page_badge(hr_run_has_held(run), held, hr_comparisons_untested(&run->central.results), caveats.text, out);
 }
 
 static void put_figures(const struct page *page, FILE *out)

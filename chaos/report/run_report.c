@@ -61,15 +61,38 @@ void hr_run_print_load(const struct hr_run *run, FILE *out)
     (void)fprintf(out, "; load %llu/s per region", (unsigned long long)scenario->load_per_second);
 }
 
-void hr_run_find(const struct hr_run *run, struct hr_findings *ret_findings)
+static uint32_t count_late_faults(const struct hr_run *run)
 {
-    const struct hr_run_slot total = hr_run_total(run);
-    *ret_findings = (struct hr_findings){.central = &run->central.results, .phases = hr_run_phase_names};
     uint32_t late = 0;
     for (uint32_t i = 0; i < run->scenario.fault_count; i++) {
         late += run->scenario.faults[i].at >= run->scenario.lasts;
     }
-    hr_findings_add_count(ret_findings, late, "faults that were not injected, being after the run's end");
+    return late;
+}
+
+struct hr_caveats hr_run_caveats(const struct hr_run *run)
+{
+    const struct hr_comparisons *results = &run->central.results;
+    char names[HR_NOTE_BYTES] = "";
+    for (uint32_t i = 0; i < results->limit_count; i++) {
+        if (run->bounds.is_unjudged[i] && !results->limits[i].is_untested) {
+            hr_findings_append(names, results->limits[i].name);
+        }
+    }
+    return hr_caveats_of(names, count_late_faults(run));
+}
+
+bool hr_run_is_incomplete(const struct hr_run *run)
+{
+    return hr_comparisons_untested(&run->central.results) > 0 || hr_run_caveats(run).text[0] != '\0';
+}
+
+void hr_run_find(const struct hr_run *run, struct hr_findings *ret_findings)
+{
+    const struct hr_run_slot total = hr_run_total(run);
+    *ret_findings = (struct hr_findings){.central = &run->central.results, .phases = hr_run_phase_names};
+    hr_findings_add_count(ret_findings, count_late_faults(run),
+                          "faults that were not injected, being after the run's end");
     hr_findings_add_gaps(ret_findings, run->limits, run->traffic, hr_run_unanswered(&total));
     if (run->traffic != NULL) {
         hr_notes_add(&ret_findings->gaps, "the checks %s need the scenario's own limit and load",
@@ -120,10 +143,11 @@ void hr_run_print(const struct hr_run *run)
             (void)printf("  %s\n", check->example);
         }
     }
-    if (hr_run_has_held(run) && hr_comparisons_untested(&run->central.results) > 0) {
+    if (hr_run_has_held(run) && hr_run_is_incomplete(run)) {
+        const struct hr_caveats caveats = hr_run_caveats(run);
         (void)fputs("\nverdict: held", stdout);
         hr_findings_print_untested(&run->central.results, stdout);
-        (void)putchar('\n');
+        (void)puts(caveats.text);
     }
 }
 

@@ -111,13 +111,29 @@ static void add_unchecked(struct hr_findings *findings, const uint64_t checked[H
     }
 }
 
-static void add_late_faults(const struct hr_sim_told *told, struct hr_findings *findings)
+static uint64_t count_late_faults(const struct hr_sim_told *told)
 {
     uint64_t late = 0;
     for (uint32_t i = 0; i < told->schedule->count; i++) {
         late += told->schedule->all[i].from >= told->options->lasts_ns;
     }
-    hr_findings_add_count(findings, late, "faults that were not injected, being after the run's end");
+    return late;
+}
+
+struct hr_caveats hr_sim_caveats(const struct hr_sim_told *told)
+{
+    return hr_caveats_of("", count_late_faults(told));
+}
+
+bool hr_sim_is_incomplete(const struct hr_sim_told *told)
+{
+    return hr_comparisons_untested(&told->outcome->central) > 0 || count_late_faults(told) > 0;
+}
+
+static void add_late_faults(const struct hr_sim_told *told, struct hr_findings *findings)
+{
+    hr_findings_add_count(findings, count_late_faults(told),
+                          "faults that were not injected, being after the run's end");
     hr_findings_add_count(findings, told->outcome->untriggered,
                           "faults that were not injected, since their transfer never came");
     hr_findings_add_count(findings,
@@ -203,10 +219,11 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
         }
         (void)fputc('\n', out);
     }
-    if (!has_failed && hr_comparisons_untested(&outcome->central) > 0) {
+    if (!has_failed && hr_sim_is_incomplete(told)) {
+        const struct hr_caveats caveats = hr_sim_caveats(told);
         (void)fputs("\nverdict: passed", out);
         hr_findings_print_untested(&outcome->central, out);
-        (void)fputc('\n', out);
+        (void)fprintf(out, "%s\n", caveats.text);
     }
 }
 

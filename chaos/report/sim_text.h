@@ -22,6 +22,8 @@ struct hr_sim_told {
 const char *hr_sim_load_name(const struct hr_sim_options *options);
 
 void hr_sim_find(const struct hr_sim_told *told, struct hr_findings *ret_findings);
+struct hr_caveats hr_sim_caveats(const struct hr_sim_told *told);
+bool hr_sim_is_incomplete(const struct hr_sim_told *told); /* it has an untested limit or a caveat */
 
 /* The findings, what happened, and the rows of all invariants. */
 void hr_sim_print(const struct hr_sim_told *told, FILE *out);

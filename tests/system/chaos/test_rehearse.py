@@ -131,8 +131,28 @@ class Small(Case):
         self.assertRegex(text, r"(?s)huge +over +untested\n.*cut was left out.*1 limit was left untested\n$")
         self.assertIn(">1 limit untested; ", (self.folder / "r.html").read_text(encoding="utf-8"))
 
+    def test_a_large_quota_without_a_cost_is_tested_and_an_unchecked_bound_is_named(self) -> None:
+        self.init(fra=1)
+        self.write("shared/limits.yaml", "limits: [{name: billed, key: k, quota: 1M/month, anchor_day: 15}]")
+        text = self.rehearse("prod --faults none --lasts 2s --rps 100 --strict --report r.html", status=1)
+        self.assertRegex(text, "held; no bound was checked for: billed\n$")
+        self.assertRegex((self.folder / "r.html").read_text(encoding="utf-8"), "badge soft[^<]*checked for: billed<")
+
 
 class Large(Case):
+    def test_the_advice_fits_the_limit_and_a_regional_quota_gets_a_note(self) -> None:
+        self.init(fra=1, iad=1)
+        loose = "key: k, scope: global, cap: loose, on_partition: whole"
+        self.write("shared/limits.yaml", f"""limits:
+            - {{name: regional, key: k, quota: 1M/year}}
+            - {{name: credits, quota: 1M/lifetime, {loose}}}
+            - {{name: yearly, quota: 1M/year, {loose}}}""")
+        result = json.loads(self.rehearse("prod --faults region-loss --lasts 2s --json"))
+        self.assertRegex("\n".join(result["notes"]), "(?m)fresh quota.*`scope: global` for: regional$")
+        settings = {advice["limit"]: advice.get("setting") for advice in result["advice"]
+                    if advice["figure"] == "wrongly_admitted"}
+        self.assertEqual((settings["credits"], settings["yearly"]), (None, "cap: strict"))
+
     def test_a_cluster_is_scaled_down_to_the_machine(self) -> None:
         self.init("--layout", "single-owner", fra=9, iad=1)
         self.write("shared/node.yaml", "node: {workers: 16, host: rack-1}\nmemory: {counters: 500M}")

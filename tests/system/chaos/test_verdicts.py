@@ -45,8 +45,17 @@ class Case(unittest.TestCase):
         limits = by_name(self.result(f"{command} --strict", status=1))
         self.assertEqual([name for name, limit in limits.items() if limit.get("untested")], ["busy"])
 
+    def assert_caveat(self, command: str, schedule: str, caveat: str) -> None:
+        self.write("l.yaml", "limits: [{name: q, key: k, quota: 1M/year}]")
+        self.write("s.txt", schedule)
+        self.assertRegex(self.prints(f"{command} --strict --report r.html", status=1), rf"\nverdict: \w+; {caveat}\n$")
+        self.assertRegex((self.folder / "r.html").read_text(encoding="utf-8"), f"badge soft[^<]*; {caveat}<")
+
 
 class Simulated(Case):
+    def test_a_late_fault_is_in_the_verdict(self) -> None:
+        self.assert_caveat(SIM, "6s 13s cut us\n1m 3s crash us-1", "faults not injected: 1")
+
     def test_a_large_quota_shows_the_difference_between_whole_and_share(self) -> None:
         self.write("s.txt", "6s 13s cut us")
         self.write("l.yaml", f"limits: [{{name: whole, key: k, quota: 1M/month, {LOOSE}, on_partition: whole}},"
@@ -68,6 +77,8 @@ class Simulated(Case):
         self.write("runs", json.dumps(run) + "\n")
         self.assertEqual([fault["kind"] for fault in run["faults"]], ["crash"])
         self.assertGreater(by_name(run)["used"]["unanswered"], 0)
+        attempts = next(int(gap.split()[-1]) for gap in run["not_checked"] if "no answer" in gap)
+        self.assertLessEqual(4 * by_name(run)["used"]["unanswered"], attempts)  # each was retried three times
         self.assertEqual(by_name(run)["busy"]["unanswered"], 0)
         self.assertRegex(self.prints("report runs"), f"  used .*; {by_name(run)['used']['unanswered']} unanswered\n")
 
@@ -83,12 +94,18 @@ class Simulated(Case):
 
 
 class Real(Case):
+    def test_an_unchecked_bound_and_a_late_fault_are_in_the_verdict(self) -> None:
+        command = "run --limits l.yaml --regions eu --nodes 1 --schedule s.txt --rps 100 --lasts 3s"
+        self.assert_caveat(command, "500 2000 drift eu-1 10", "no bound was checked for: q")
+        self.assert_caveat(command, "1m 3s crash eu-1", "faults not injected: 1")
+
     def test_a_schedule_and_a_rate_of_sim_work_and_unanswered_requests_count(self) -> None:
         self.write("l.yaml", "limits: [{name: q, key: k, quota: 1M/year}]")
         self.write("s.txt", "1s 2s crash iad-1\n1s 1s cut fra\n2s 1s step-wall fra -1h\n2s 1s loss fra iad 20%\n"
                             "3s 1s delay all 20ms\n1m 1s pause all")
         run = self.result("run --limits l.yaml --regions fra,iad --nodes 1 --schedule s.txt --rps 100 --lasts 5s "
-                          "--strict")
+                          "--strict", status=1)  # for the late pause
+        self.assertNotIn("untested", by_name(run)["q"])
         regions = [region for phase in run["phases"] for region in phase["regions"]]
         self.assertAlmostEqual(sum(region["offered"] for region in regions), 450, delta=60)
         self.assertGreater(by_name(run)["q"]["unanswered"], 0)
