@@ -73,11 +73,26 @@ static bool has_recent_reset(const struct hr_usage *record, const struct hr_cont
     return record->epoch.is_reset && wall_seconds(context) < (uint64_t)record->epoch.since + HR_USAGE_SKEW_S;
 }
 
+/* A quota keeps its count when its calendar changes. Those units become orphans of their generations, so that a region
+ * that still has the totals does not add them again. */
+static struct hr_usage_totals carried_over(const struct hr_usage_counter *counter)
+{
+    struct hr_usage_totals carried = {0};
+    if (hr_algorithm_has_calendar(counter->version->rule.algorithm)) {
+        carried.spent = hr_min(counter->level, hr_usage_net(counter));
+    }
+    for (uint32_t region = 0; carried.spent > 0 && region <= hr_usage_orphans(counter->pool); region++) {
+        carried.generation = hr_max(carried.generation, hr_usage_totals(counter->record, region).generation);
+    }
+    return carried;
+}
+
 static void enter_period(const struct hr_usage_counter *counter)
 {
     struct hr_usage *record = counter->record;
     int64_t period = hr_usage_period_of(&counter->cell->state, &counter->version->rule);
     if (record->period != period) {
+        const struct hr_usage_totals carried = carried_over(counter);
         hr_usage_end_period(counter);
         record->period = period;
         record->unreported = 0;
@@ -87,6 +102,7 @@ static void enter_period(const struct hr_usage_counter *counter)
             record->pending = record->withheld = record->unsent = record->awaited = 0;
         }
         memset(record->totals, 0, hr_usage_totals_bytes(counter->pool));
+        hr_usage_set_totals(record, hr_usage_orphans(counter->pool), carried);
         record->inherited = 0;
     }
 }
@@ -204,14 +220,17 @@ uint64_t hr_usage_new_generation(const struct hr_usage_counter *counter)
     return (uint64_t)wall_seconds(counter->context) << HR_USAGE_RANDOM_BITS | random >> (64 - HR_USAGE_RANDOM_BITS);
 }
 
-/* A generation tells the first units of a period from those that this region may have spent and forgotten. */
+/* A generation tells the first units of a period from those that this region may have spent and forgotten. It is
+ * later than those of the orphans, whatever the clocks say. */
 static void begin_generation(const struct hr_usage_counter *counter)
 {
     uint32_t self = counter->pool->regions.self;
     if (counter->kind == HR_USAGE_PERIODIC && hr_usage_totals_are_empty(hr_usage_totals(counter->record, self)) &&
         !hr_defect(GENERATION_NONE)) {
-        hr_usage_set_totals(counter->record, self,
-                            (struct hr_usage_totals){.generation = hr_usage_new_generation(counter)});
+        const uint64_t orphaned = hr_usage_totals(counter->record, hr_usage_orphans(counter->pool)).generation;
+        const uint64_t generation =
+            hr_max(hr_usage_new_generation(counter), hr_min(orphaned + 1, HR_USAGE_PERIOD_GENERATION_MAX));
+        hr_usage_set_totals(counter->record, self, (struct hr_usage_totals){.generation = generation});
     }
 }
 

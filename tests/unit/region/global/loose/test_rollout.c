@@ -77,6 +77,33 @@ static void a_new_period_counts_shared_usage_once(void **state)
     }
 }
 
+/* Only some regions touch the counter under the other calendar, so the rest still have the earlier totals. */
+static void a_calendar_that_is_changed_and_changed_back_counts_usage_once(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 160; seed++) {
+        start(slow(HR_QUOTA, 90));
+        uint64_t spent = take(A, 6) + take(B, 6) + take(C, 8);
+        run_ms(200 + (int)seed);
+        struct fixture_limit yearly = world.limit;
+        yearly.rule.unit = HR_YEAR;
+        for (uint32_t region = 0; region < REGIONS; region++) {
+            fixture_load(&world.regions[region], &yearly, 1);
+            if (seed >> region & 1) {
+                scan(region, (struct hr_usage_scan){.resync = hr_usage_other_regions(pool(region))});
+            }
+        }
+        for (uint32_t region = 0; region < REGIONS; region++) {
+            load_limit(region);
+            pool(region)->needs_resync = true;
+            spent += take(region, seed >> REGIONS & 1);
+        }
+        roll_out(seed);
+        assert_remaining(90 - spent);
+        finish();
+    }
+}
+
 static void a_report_that_overtakes_the_resync_loses_nothing(void **state)
 {
     (void)state;
@@ -127,6 +154,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(regional_usage_adds_up_in_any_order),
         cmocka_unit_test(a_new_period_counts_shared_usage_once),
+        cmocka_unit_test(a_calendar_that_is_changed_and_changed_back_counts_usage_once),
         cmocka_unit_test(a_report_that_overtakes_the_resync_loses_nothing),
         cmocka_unit_test(a_rate_that_two_regions_have_used_for_long_is_not_booked_twice),
     };
