@@ -158,6 +158,7 @@ class Region(Case):
         before = self.scrape(1)
         for name in NAMES[1:]:
             self.processes[name].send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, self.processes[name].pid, os.WSTOPPED)  # else it may still decide some checks
         start = time.monotonic()
         for i in range(30):
             self.client.send("check", {"attributes": {"user": f"x{i}"}})
