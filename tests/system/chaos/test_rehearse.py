@@ -20,7 +20,8 @@ import yaml
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 GUIDE = (pathlib.Path(__file__).resolve().parents[3] / "docs/guides/rehearse.md").read_text(encoding="utf-8")
-LIMITS = re.findall(r"(?s)```yaml\n(.*?)```", GUIDE)[0]
+STRICT = "  - {name: exports, key: customer, quota: 10k/month, scope: global, cap: strict}\n"
+LIMITS = re.findall(r"(?s)```yaml\n(.*?)```", GUIDE)[0] + STRICT
 FAULTS = ["none", "crash", "restart", "cut", "dead-link", "region-loss", "clocks"]
 FIRST_PORT = 9340
 
