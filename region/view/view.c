@@ -82,6 +82,10 @@ void hr_view_locate(struct hr_view *view)
         view->sources |= hr_node_bit(view->map.assignments[p].source);
     }
     view->is_any_moving = hr_partition_map_has_source(&view->map);
+    view->has_new_owners = false;
+    for (uint32_t p = 0; p < HR_PARTITIONS && view->is_any_moving; p++) {
+        view->has_new_owners |= hr_assignment_is_moving(&view->map.assignments[p]);
+    }
 }
 
 /* The map shows the layout so far. An older node would spread the partitions as the leader, or look for the owners of

@@ -69,6 +69,7 @@ struct hr_view {
      * partition and may evict it. It still votes, grants leases and takes copies. */
     bool is_withdrawn;
     bool is_any_moving;          /* a partition of the map has a source */
+    bool has_new_owners;         /* some of those move to an owner; a next standby may wait for room indefinitely */
     hr_node_set owners, sources; /* the nodes with that role in any partition */
     hr_node_set gone;            /* the nodes whose peers have is_gone */
     hr_ns started_at, adopted_at;
