@@ -1,5 +1,6 @@
 #include "base/minmax.h"
 #include "node/core/core_state.h"
+#include "region/global/strict/keeper/cap_refusals.h"
 
 /* Flags in the tickets of ownership and caps batches. The shard's tickets are small numbers. */
 #define OWNERSHIP_TICKET (UINT64_C(1) << (HR_CORE_TICKET_BITS - 1))
@@ -322,6 +323,9 @@ void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, s
 
 enum hr_err hr_core_restore_ownership(struct hr_core *core, const struct hr_record *record, struct hr_now now)
 {
+    if (hr_cap_is_removed_quota(record)) {
+        return core->caps == NULL ? HR_OK : hr_cap_restore_removed_quota(&core->replicated_map, record);
+    }
     if (core->caps != NULL) {
         hr_cap_keeper_note_stored_ownership(core->caps);
     }

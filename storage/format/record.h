@@ -43,7 +43,7 @@ enum hr_record_kind {
     HR_RECORD_OVERRIDE = 10, /* a segment of the run-time overrides (limiter/override/override_table.h) */
     HR_RECORD_JOURNAL = 11,  /* how a worker's last run ended, and its journal (region/fallback/journal.h) */
     HR_RECORD_MARK = 12,     /* a segment of the marks on inexact usage (limiter/signal/marks.h) */
-    HR_RECORD_CUSTODY = 13,  /* the partitions that a node must keep (region/transfer/custody.h) */
+    HR_RECORD_CUSTODY = 13,  /* what a node must keep: partitions (custody.h), and missing quotas (cap_refusals.c) */
 };
 
 struct hr_store_key {

@@ -74,6 +74,9 @@ class Weights(TwoRegions):
     def test_new_weights_wait_until_a_missing_quota_is_back(self) -> None:
         reload(self.where, customers.LIMITS.split("  - {name: strict", maxsplit=1)[0])
         region_steps.roll(self.where, UNWEIGH)
+        for command in "stop", "start":  # only the stores remember the quota now
+            for node in self.where.nodes:
+                node.systemctl(command)
         time.sleep(ADOPTION_S)
         for node in self.where.nodes:
             self.assertFalse(node.ask("status")["caps"]["adopted"])

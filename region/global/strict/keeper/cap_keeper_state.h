@@ -397,6 +397,9 @@ bool hr_cap_dormant_has_ended(struct hr_cap_keeper *keeper, const struct hr_cap_
 /* cap_refusals.c. Call it before an epoch begins, for each quota or window of `current` that `local` lacks. */
 void hr_cap_note_removed_quota(struct hr_cap_keeper *keeper, uint32_t number, bool keeps_counts);
 
+/* Stores what was noted for the epoch `next`. False if the batch is full. */
+bool hr_cap_put_removed_quotas(const struct hr_cap_keeper *keeper, struct hr_store_batch *batch);
+
 /* True if these weights would lower this region's share of a missing quota, of which this node has counts. */
 bool hr_cap_must_hold_weights(const struct hr_cap_keeper *keeper, const uint32_t weights[HR_REGIONS_MAX]);
 

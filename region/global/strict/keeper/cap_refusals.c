@@ -1,11 +1,18 @@
 /* The replicated map has an entry `.missing.N` for a quota or fixed window N that has left the limits file. It holds
  * how many such caps there were until then, missing ones included, as 4 bytes. N counts as missing while there are
- * fewer. Otherwise it counts as renamed, so the counts under a misspelt name hold nothing up after a rollback. */
+ * fewer. Otherwise it counts as renamed, so the counts under a misspelt name hold nothing up after a rollback.
+ *
+ * Restarts can lose the map, so the entry is stored with the epoch that removes N. The record's kind is
+ * HR_RECORD_CUSTODY, which earlier releases ignore. Its key is KEY_MISSING 1 and N 4, and it has the entry's version 16
+ * and value 4. */
 #include "region/global/strict/keeper/cap_refusals.h"
 
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 #define MAP_ENTRY_MISSING ".missing."
+#define KEY_MISSING 'm'
+#define KEY_BYTES 6
+#define RECORD_BYTES 20
 #define NAME_BYTES (sizeof(MAP_ENTRY_MISSING) - 1 + sizeof(uint32_t))
 
 /* --- missing quotas --- */
@@ -62,6 +69,57 @@ void hr_cap_note_removed_quota(struct hr_cap_keeper *keeper, uint32_t number, bo
         hr_le_write_u32(&writer, former);
         (void)hr_cap_publish(keeper, name_of(number, name), &writer); /* every other node tries too */
     }
+}
+
+static bool put_removed_quota(const struct hr_cap_keeper *keeper, uint32_t number, struct hr_store_batch *batch)
+{
+    uint8_t name[NAME_BYTES], payload[RECORD_BYTES];
+    const struct hr_replicated_entry_version version =
+        hr_replicated_map_version(keeper->config.replicated_map, name_of(number, name));
+    if (version.time == 0) {
+        return true;
+    }
+    struct hr_store_key key = {.bytes = KEY_BYTES, .at = {HR_RECORD_CUSTODY, KEY_MISSING}};
+    struct hr_le_writer writer = hr_le_writer_of(key.at + 2, sizeof(number));
+    hr_le_write_u32(&writer, number);
+
+    writer = hr_le_writer_of(payload, sizeof(payload));
+    hr_le_write_u64(&writer, version.time);
+    hr_le_write_u64(&writer, version.writer);
+    hr_le_write_u32(&writer, read_former_count(keeper, number));
+    return hr_batch_put(batch, &key, (struct hr_span){(const char *)payload, writer.used}) == HR_OK;
+}
+
+bool hr_cap_put_removed_quotas(const struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
+{
+    const struct hr_cap_rules *before = &keeper->epochs.current.rules;
+    for (const struct hr_cap_rule *rule = before->at; rule < before->at + before->count; rule++) {
+        if (hr_cap_rules_find(&keeper->epochs.next.rules, rule->number) == NULL &&
+            !put_removed_quota(keeper, rule->number, batch)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool hr_cap_is_removed_quota(const struct hr_record *record)
+{
+    return record->kind == HR_RECORD_CUSTODY && record->key.bytes == KEY_BYTES && record->key.at[1] == KEY_MISSING;
+}
+
+enum hr_err hr_cap_restore_removed_quota(struct hr_replicated_map *map, const struct hr_record *record)
+{
+    if (record->payload.bytes != RECORD_BYTES) {
+        return HR_E_CORRUPT;
+    }
+    uint8_t name[NAME_BYTES];
+    struct hr_le_reader key = hr_le_reader_of((struct hr_span){record->key.at + 2, sizeof(uint32_t)});
+    struct hr_le_reader reader = hr_le_reader_of(record->payload);
+    const uint64_t time = hr_le_read_u64(&reader), writer = hr_le_read_u64(&reader);
+    const enum hr_err err =
+        hr_replicated_map_restore(map, name_of(hr_le_read_u32(&key), name), hr_le_read_bytes(&reader, sizeof(uint32_t)),
+                                  (struct hr_replicated_entry_version){time, writer});
+    return err == HR_OK || err == HR_E_FULL ? HR_OK : HR_E_CORRUPT; /* a full map must not prevent the start */
 }
 
 static bool lowers_own_share(const struct hr_cap_keeper *keeper, const uint32_t weights[HR_REGIONS_MAX])

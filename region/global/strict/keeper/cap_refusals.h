@@ -24,6 +24,10 @@ bool hr_cap_stored_region_has_share(const struct hr_cap_stored_regions *stored, 
 /* At start: the keeper has this region although the node file lacks it. */
 void hr_cap_keeper_note_kept_region(struct hr_cap_keeper *keeper, struct hr_span name);
 
+/* At start, for the records of quotas that have left the limits file. HR_E_CORRUPT: malformed. */
+bool hr_cap_is_removed_quota(const struct hr_record *record);
+HR_MUST enum hr_err hr_cap_restore_removed_quota(struct hr_replicated_map *map, const struct hr_record *record);
+
 struct hr_cap_refusals {
     struct hr_span kept_region; /* one such region, or empty */
     bool has_share;             /* that region has one yet; else none of them has */

@@ -295,7 +295,8 @@ bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batc
     if (!store->has_started || (now.steady < store->retry_at && store->drained_at == INT64_MAX)) {
         return false;
     }
-    if (store->next.is_unsaved && put_epoch(keeper, 1, &epochs->next, batch)) {
+    if (store->next.is_unsaved && hr_cap_put_removed_quotas(keeper, batch) &&
+        put_epoch(keeper, 1, &epochs->next, batch)) {
         store->next.is_unsaved = false;
         store->next.is_writing = true;
     }
