@@ -3,7 +3,7 @@
 
 option(HEADROOM_WERROR "Treat warnings as errors" OFF)
 option(HEADROOM_ASSERTS "Check hr_assert() and assert(); implied by defects, fuzzing and sanitizers" OFF)
-option(HEADROOM_DEFECTS "Build in the deliberate defects of base/defect.h, for the simulator to find" OFF)
+option(HEADROOM_DEFECTS "Build in the deliberate defects of base/defect_list.h, for the simulator to find" OFF)
 option(HEADROOM_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 set(HEADROOM_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize= takes them: address,undefined or thread")
 

@@ -215,7 +215,7 @@ class Run(unittest.TestCase):
             time.sleep(0.02)
 
     def test_a_node_has_nothing_of_the_simulator_in_it(self):
-        source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../..", "base", "defect.h")
+        source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../..", "base", "defect_list.h")
         with open(source, encoding="utf-8") as file:
             words = re.findall(r'X\([A-Z_]+, "([a-z-]+)"', file.read())
         self.assertGreater(len(words), 20)
