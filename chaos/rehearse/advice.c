@@ -5,7 +5,7 @@
 
 #include "base/minmax.h"
 #include "chaos/rehearse/rehearsal.h"
-#include "chaos/rehearse/strict_rules.h"
+#include "limiter/policy/strict_rules.h"
 
 #define ADMITTED_PPM_MIN 10000 /* answers that arrive out of order can cause a smaller difference */
 

@@ -1,5 +1,6 @@
 /* One entry of `limits`, and which of its keys go together. */
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/policy/strict_rules.h"
 #include "node/config/limits/limits_reader.h"
 
 static bool read_name(struct hr_limits_reader *r, hr_doc_node node, hr_doc_node name, struct hr_limit *limit)
@@ -182,39 +183,17 @@ static bool check_combinations(struct hr_limits_reader *r, const hr_doc_node *fi
                            hr_algorithm_name(limit->rule.algorithm));
 }
 
-static bool reduces(const struct hr_penalty *penalty)
-{
-    for (uint32_t i = 0; penalty != NULL && i < penalty->step_count; i++) {
-        if (penalty->steps[i].action == HR_PENALTY_REDUCE) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool refuse_strict(struct hr_limits_reader *r, hr_doc_node node, const char *what, const char *why)
 {
     return hr_limits_fault(r, node, "a strict cap cannot keep its bound with %s: %s; use \"cap: loose\"", what, why);
 }
 
-/* Regions divide a strict cap among them before any request comes, so it must be the same for every request. */
 static bool check_strict(struct hr_limits_reader *r, const hr_doc_node *fields, const struct hr_limit *limit)
 {
     const char *algorithm = hr_algorithm_name(limit->rule.algorithm);
-    uint64_t present = hr_limit_fields_of(limit);
-    for (enum hr_limit_field field = 0; field < HR_LIMIT_FIELDS; field++) {
-        const struct hr_limit_field_spec *spec = &hr_limit_fields[field];
-        if (spec->not_strict != NULL && hr_field_is_in(field, present)) {
-            return refuse_strict(r, fields[field], spec->name, spec->not_strict);
-        }
-    }
-    if (reduces(limit->penalty)) {
-        return refuse_strict(r, fields[HR_FIELD_PENALTY], "a reduce step",
-                             "its amount is divided among the regions in advance, and one region cannot lower it");
-    }
-    if (hr_algorithm_has_twin(limit->rule.algorithm)) {
-        return refuse_strict(r, fields[HR_FIELD_SCOPE], algorithm,
-                             "it has no fixed amount to divide among the regions");
+    const struct hr_strict_obstacle obstacle = hr_limit_strict_obstacle(limit);
+    if (obstacle.what != NULL) {
+        return refuse_strict(r, fields[obstacle.field], obstacle.what, obstacle.why);
     }
     return hr_algorithm_can_be_strict(limit->rule.algorithm) ||
            hr_limits_fault(r, fields[HR_FIELD_SCOPE],
