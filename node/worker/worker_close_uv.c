@@ -14,7 +14,6 @@ void hr_worker_free_parts(struct hr_worker *worker)
     if (worker->connections != NULL) {
         hr_connections_free(worker->connections);
     }
-    hr_call_timer_deinit(&worker->call_timer);
     free(worker);
 }
 

@@ -30,8 +30,7 @@ static void each_call_gets_its_own_duration_and_frees_its_entry(void **state)
             assert_int_equal(timer.durations.sum_ns, 5 * (round * CALLS + i + 1));
         }
     }
-    assert_in_range(timer.capacity, CALLS, 2 * CALLS);
-    hr_call_timer_deinit(&timer);
+    assert_int_equal(timer.last_used, CALLS);
 }
 
 static void a_reused_msgid_counts_each_time_and_a_notification_never(void **state)
@@ -48,7 +47,21 @@ static void a_reused_msgid_counts_each_time_and_a_notification_never(void **stat
     }
     assert_int_equal(timer.durations.count, 2);
     assert_int_equal(timer.durations.sum_ns, 30);
-    hr_call_timer_deinit(&timer);
+}
+
+static void a_full_table_measures_the_calls_that_it_has(void **state)
+{
+    static struct hr_call_timer timer;
+    (void)state;
+    for (uint64_t i = 0; i < HR_CALL_TIMER_CALLS_MAX + 10; i++) {
+        const struct hr_call call = call_of(i);
+        hr_call_timer_start(&timer, &call, 1);
+    }
+    for (uint64_t i = 0; i < HR_CALL_TIMER_CALLS_MAX + 10; i++) {
+        const struct hr_call call = call_of(i);
+        hr_call_timer_stop(&timer, &call, 2);
+    }
+    assert_int_equal(timer.durations.count, HR_CALL_TIMER_CALLS_MAX);
 }
 
 int main(void)
@@ -56,6 +69,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_call_gets_its_own_duration_and_frees_its_entry),
         cmocka_unit_test(a_reused_msgid_counts_each_time_and_a_notification_never),
+        cmocka_unit_test(a_full_table_measures_the_calls_that_it_has),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
