@@ -310,7 +310,7 @@ class Redis:
     def start(self, *options: object) -> Any:
         program, environment, port = shutil.which("redis-server"), None, lab.free_port()
         if program is None:
-            root = programs.debian(self.build, "redis", ["redis-server", "redis-tools"])
+            root = programs.debian("redis", ["redis-server", "redis-tools"])
             program, environment = root / "usr/bin/redis-server", programs.environment(root)
         argv = [program, "--bind", "127.0.0.1", "--port", port, "--save", "",
                 "--dir", tempfile.mkdtemp(dir=self.folder), *options]

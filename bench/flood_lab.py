@@ -219,7 +219,7 @@ class Region:
                       capacity: float | None = None) -> Generator:
         """The shipped recipe with this region's addresses, and a site that answers 204. It runs on the load's core.
         With a capacity, it has the notes' local limits for that."""
-        root = everyday.programs.debian(tools, "nginx", ["nginx"])
+        root = everyday.programs.debian("nginx", ["nginx"])
         folder = pathlib.Path(tempfile.mkdtemp(prefix="nginx-", dir=self.folder))
         port = lab.free_port()
         names = {f"10.0.0.{i + 1}:7403": self.api_of(node) for i, node in enumerate(self.nodes)}

@@ -65,7 +65,7 @@ def cost_us(server: lab.Server, root: pathlib.Path, script: pathlib.Path, connec
 
 
 def main(build: pathlib.Path, rounds: int = 5, seconds: int = 2) -> None:
-    root = programs.debian(build, "wrk", ["nginx", "wrk"])
+    root = programs.debian("wrk", ["nginx", "wrk"])
     rows = []
     with tempfile.TemporaryDirectory() as name, contextlib.ExitStack() as stack:
         folder = pathlib.Path(name)

@@ -75,8 +75,8 @@ def start_node(build: pathlib.Path, folder: pathlib.Path) -> lab.Server:
                       cpus=lab.CLIENT_CPU)
 
 
-def start_redis(build: pathlib.Path, folder: pathlib.Path) -> lab.Server:
-    root = programs.debian(build, "redis", ["redis-server", "redis-tools"])
+def start_redis(folder: pathlib.Path) -> lab.Server:
+    root = programs.debian("redis", ["redis-server", "redis-tools"])
     port = lab.free_port()
     argv = [root / "usr/bin/redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", folder]
     return lab.Server("Redis", port, argv, lambda ask: b"PONG" in ask(b"PING\r\n"), programs.environment(root),
@@ -85,7 +85,7 @@ def start_redis(build: pathlib.Path, folder: pathlib.Path) -> lab.Server:
 
 def build_apps(build: pathlib.Path) -> dict[str, list[Any]]:
     """Each framework's command, with {name} and {port} to fill in. It uses the clients of this checkout."""
-    python = programs.pypi(build, "slowapi", HERE / "middleware.txt") / "python"
+    python = programs.pypi("slowapi", HERE / "middleware.txt") / "python"
     folder = build / "programs" / "middleware"
     shutil.rmtree(folder, ignore_errors=True)
     shutil.copytree(HERE / "middleware_node", folder)
@@ -171,7 +171,7 @@ def measure(build: pathlib.Path, framework: Framework, command: list[Any], round
     """Starts all processes, and returns their rounds after the warm-up."""
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
         node = keep(stack, start_node(build, pathlib.Path(folder)))
-        redis = keep(stack, start_redis(build, pathlib.Path(folder)))
+        redis = keep(stack, start_redis(pathlib.Path(folder)))
         environment = {"NODES": f"127.0.0.1:{node.port}", "REDIS": f"redis://127.0.0.1:{redis.port}",
                        "PYTHONPATH": str(HERE.parent / "clients" / "python" / "src"), "OTEL_SDK_DISABLED": "true",
                        "NODE_ENV": "production"}

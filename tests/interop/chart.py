@@ -15,8 +15,8 @@ CHART = ROOT / "deploy" / "helm" / "headroom"
 class Helm:
     """Reads no configuration of the user's: it reaches only the cluster of `kubeconfig`."""
 
-    def __init__(self, build, kubeconfig=os.devnull):
-        self.program = programs.conda(build, "kubernetes-helm", "4.2.0", "helm")
+    def __init__(self, kubeconfig=os.devnull):
+        self.program = programs.conda("kubernetes-helm", "4.2.0", "helm")
         self.kubeconfig = kubeconfig
 
     def run(self, *arguments, values=None, limits="limits: []"):

@@ -106,7 +106,7 @@ def cluster_of(name, addresses):
             "load_assignment": {"cluster_name": name, "endpoints": [{"lb_endpoints": endpoints}]}}
 
 
-def start(build, site, translate):
+def start(site, translate):
     """site: of test_gateways.py. Its nodes stand for the endpoints of Headroom's Service."""
     check, cluster, listener = translate(site)
     route = {"match": {"prefix": "/"}, "route": {"cluster": "app"}}
@@ -122,5 +122,5 @@ def start(build, site, translate):
         "listeners": [{"address": address_of(site.address),
                        "filter_chains": [{"filters": [{"name": "http", "typed_config": manager}]}]}],
         "clusters": [cluster_of("app", [site.names["10.0.0.9:8080"]]), cluster_of(CLUSTER, nodes) | cluster]}}))
-    program = programs.pypi(build, "envoy", gateway.HERE / "envoy.txt") / "envoy"
+    program = programs.pypi("envoy", gateway.HERE / "envoy.txt") / "envoy"
     return site.run(program, "--concurrency", "1", "--disable-hot-restart", "--log-level", "warn", "-c", "envoy.json")

@@ -156,21 +156,6 @@ def edit(node, pattern, replacement):
 
 
 @contextlib.contextmanager
-def one_connection(node):
-    """Spares node.ask a TLS handshake for each call, from any thread. The node must not restart meanwhile."""
-    def ask(method, **params):
-        with lock:
-            return client.ask(method, **params)
-
-    with contextlib.closing(node.client()) as client:
-        lock, node.ask = threading.Lock(), ask
-        try:
-            yield node
-        finally:
-            del node.ask
-
-
-@contextlib.contextmanager
 def node_with_auth(build, folder, more=""):
     """A region of one node, which knows TOKEN."""
     folder.mkdir()

@@ -61,7 +61,7 @@ class Case(unittest.TestCase):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         machines.run(["mount", "-n", "-t", "tmpfs", "machines", cls.folder])
         cls.addClassCleanup(machines.run, ["umount", "-n", "--lazy", cls.folder])
-        cls.bare = machines.bare_root(cls.build)
+        cls.bare = machines.bare_root()
         cls.root = prepare_root(cls.bare, cls.package, cls.folder / "prepared")
         containers.enter_namespaces()
 

@@ -39,11 +39,11 @@ def mirror():
     return programs.run(command).split()[0]
 
 
-def bare_root(build, suite=SUITE):
+def bare_root(suite=SUITE):
     """The smallest Debian. A debootstrap that is killed must not leave /proc mounted in the cache."""
     def fetch(folder):
         programs.run(["unshare", "--mount", "debootstrap", "--variant=minbase", suite, folder / "root", mirror()])
-    return programs.fetched(build, f"debian-{suite}", suite, fetch) / "root"
+    return programs.fetched(f"debian-{suite}", suite, fetch) / "root"
 
 
 def copy_of(root, folder):

@@ -33,7 +33,7 @@ def remove_unused(versions):
             shutil.rmtree(stamp.parent, ignore_errors=True)
 
 
-def fetched(_build, name, wanted, fetch):
+def fetched(name, wanted, fetch):
     """A folder that fetch(folder) has filled. All builds and checkouts share it, so do not write to it. Each text
     `wanted` has its own, so that fetching one version leaves alone another that is in use."""
     system = platform.machine(), platform.libc_ver()
@@ -53,7 +53,7 @@ def fetched(_build, name, wanted, fetch):
     return folder
 
 
-def debian(build, name, packages):
+def debian(name, packages):
     """The root of these packages and of what they need beyond this machine's. Run its programs with environment()."""
     def fetch(folder):
         (folder / "lists" / "partial").mkdir(parents=True)
@@ -66,7 +66,7 @@ def debian(build, name, packages):
             run(["dpkg-deb", "-x", package, folder])
             package.unlink()
         shutil.rmtree(folder / "lists")
-    return fetched(build, name, " ".join(packages), fetch)
+    return fetched(name, " ".join(packages), fetch)
 
 
 def environment(root):
@@ -77,19 +77,19 @@ def environment(root):
             "LUA_PATH": f"{root}/usr/share/lua/5.1/?.lua;;"}
 
 
-def conda(build, name, version, program=None):
+def conda(name, version, program=None):
     """A program of conda-forge, by micromamba. By default it has the package's name."""
     def fetch(folder):
         run(["micromamba", "create", "-y", "-q", "-p", folder, "--override-channels", "-c", "conda-forge",
              f"{name}={version}"])
-    return fetched(build, name, version, fetch) / "bin" / (program or name)
+    return fetched(name, version, fetch) / "bin" / (program or name)
 
 
-def pypi(build, name, *requirements):
+def pypi(name, *requirements):
     """The bin folder of a virtual environment with the packages of requirements files."""
     def fetch(folder):
         run([sys.executable, "-m", "venv", folder])
         run([folder / "bin" / "pip", "install", "-q", "--no-deps", "--only-binary", ":all:",
              *(f"--requirement={file}" for file in requirements)])
     pinned = "".join(pathlib.Path(file).read_text(encoding="utf-8") for file in requirements)
-    return fetched(build, name, f"{sys.base_prefix} {platform.python_version()} {pinned}", fetch) / "bin"
+    return fetched(name, f"{sys.base_prefix} {platform.python_version()} {pinned}", fetch) / "bin"

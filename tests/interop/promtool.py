@@ -43,7 +43,7 @@ def metrics(build, folder):
 
 def main():
     build = pathlib.Path(sys.argv[1]).resolve()
-    promtool = programs.debian(build, "prometheus", ["prometheus"]) / "usr/bin/promtool"
+    promtool = programs.debian("prometheus", ["prometheus"]) / "usr/bin/promtool"
     with tempfile.TemporaryDirectory() as folder:
         text = metrics(build, pathlib.Path(folder))
     assert b"headroom_decisions_total" in text, text.decode()

@@ -71,7 +71,7 @@ def c(tree, build):
 
 def python(tree, build):
     replace(tree, "clients/python/src")
-    program = programs.pypi(build, "python-client", HERE / "python_client" / "requirements.txt") / "python"
+    program = programs.pypi("python-client", HERE / "python_client" / "requirements.txt") / "python"
     source, tests = tree / "clients/python/src", tree / "tests/interop/python_client"
     path = os.pathsep.join(map(str, [source, tests.parent, tree / "tests/system/region"]))
     for file in sorted(tests.glob("test_*.py")):

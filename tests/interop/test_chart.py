@@ -16,10 +16,9 @@ import programs
 sys.path.insert(0, str(chart.ROOT / "tests" / "system" / "region"))
 import cluster  # noqa: E402  its folder is known only now
 
-BUILD = sys.argv[1]
-ETCD = programs.conda(BUILD, "etcd", "3.4.16")
-APISERVER = programs.conda(BUILD, "kubernetes-server", "1.34.3", "kube-apiserver")
-KUBECTL = programs.conda(BUILD, "kubernetes-client", "1.34.3", "kubectl")
+ETCD = programs.conda("etcd", "3.4.16")
+APISERVER = programs.conda("kubernetes-server", "1.34.3", "kube-apiserver")
+KUBECTL = programs.conda("kubernetes-client", "1.34.3", "kubectl")
 START_S_MAX = 180
 EVERYTHING = {
     "replicas": 5, "region": "eu", "regions": {"eu": {"weight": 2}, "us": {}}, "join": ["tcp://us.example:7401"],
@@ -80,7 +79,7 @@ class Api(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.helm = chart.Helm(BUILD, cls.enterClassContext(api_server(cls.folder)))
+        cls.helm = chart.Helm(cls.enterClassContext(api_server(cls.folder)))
         cluster.until("the API server is ready", lambda: cls.kubectl("get", "--raw", "/readyz").returncode == 0,
                       START_S_MAX)
         strict = {f"pod-security.kubernetes.io/{mode}": "restricted" for mode in ("enforce", "warn")}
@@ -131,7 +130,7 @@ class Api(unittest.TestCase):
 
 
 class Values(unittest.TestCase):
-    helm = chart.Helm(BUILD)
+    helm = chart.Helm()
 
     def test_the_chart_passes_the_lint(self):
         done = self.helm.run("lint", "--strict", values=EVERYTHING)

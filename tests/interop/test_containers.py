@@ -19,9 +19,9 @@ import yaml
 from containers import cluster
 
 BUILD = sys.argv[1]
-HELM = chart.Helm(BUILD)
-COMPOSE = programs.conda(BUILD, "docker-compose", "5.5.1")
-KUBECTL = programs.conda(BUILD, "kubernetes-client", "1.34.3", "kubectl")
+HELM = chart.Helm()
+COMPOSE = programs.conda("docker-compose", "5.5.1")
+KUBECTL = programs.conda("kubernetes-client", "1.34.3", "kubectl")
 DOCKERFILE = (chart.ROOT / "Dockerfile").read_text(encoding="utf-8")
 IMAGE_USER = [int(number) for number in re.search(r"^USER (\d+):(\d+)$", DOCKERFILE, re.MULTILINE).group(1, 2, 2)]
 IMAGE_COMMAND = json.loads(re.search(r"^CMD (.*)$", DOCKERFILE, re.MULTILINE).group(1))

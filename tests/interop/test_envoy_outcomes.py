@@ -63,7 +63,7 @@ class Case(unittest.TestCase):
     def setUpClass(cls):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         cls.upstream = cls.enterClassContext(Upstream())
-        cls.sites = Sites(programs.pypi(BUILD, "envoy", gateway.HERE / "envoy.txt") / "envoy", cls.folder, cls.upstream,
+        cls.sites = Sites(programs.pypi("envoy", gateway.HERE / "envoy.txt") / "envoy", cls.folder, cls.upstream,
                           cls.enterClassContext(contextlib.ExitStack()))
 
     @classmethod

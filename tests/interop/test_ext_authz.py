@@ -41,7 +41,7 @@ class Filter(recipes.Fixtures):
                                     deadline=cluster.COUNTING_DEADLINE)
 
     def start(self, site):
-        return ext_authz.start(BUILD, site, self.translate)
+        return ext_authz.start(site, self.translate)
 
     def test_evasion(self):
         gateway.check_evasion(self.limiting())

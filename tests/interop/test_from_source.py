@@ -13,13 +13,12 @@ import machines
 import notices
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-BUILD = sys.argv[1]
 BUILD_S_MAX = 2400
 
 
 class FromSource(unittest.TestCase):
     def setUp(self):
-        bare = machines.bare_root(BUILD, "trixie")
+        bare = machines.bare_root("trixie")
         machines.enter_mount_namespace()
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         machines.run(["mount", "-n", "-t", "tmpfs", "machines", folder])

@@ -42,7 +42,7 @@ LOGINS = ["/login;%2Fx", "/login;%5Cx", "/login;a=%2F..%2Fhealth", "/login;%2F..
 @contextlib.contextmanager
 def tomcat(folder, address):
     """Serves the files /login and /keyed."""
-    root = programs.debian(recipes.BUILD, "tomcat", ["libtomcat10-java", "default-jre-headless"])
+    root = programs.debian("tomcat", ["libtomcat10-java", "default-jre-headless"])
     java = next(root.glob("usr/lib/jvm/java-*/bin/java"), "java")  # The root lacks what this machine has.
     files = {"conf/server.xml": SERVER_XML.format(*address.split(":")), "conf/web.xml": WEB_XML,
              "webapps/ROOT/login": "upstream", "webapps/ROOT/keyed": "upstream"}

@@ -49,7 +49,7 @@ class Site:
         self.unchanged = {old for old in change if not re.fullmatch(r"10\.0\.0\.\d:7403", old)}
         self.folder, self.address = folder, region.free_address()
         balancer = region.free_address()
-        self.root = programs.debian(BUILD, "gateways", PACKAGES)
+        self.root = programs.debian("gateways", PACKAGES)
         self.names = {f"10.0.0.{i + 1}:7403": region.nodes[i % len(region.nodes)].api for i in range(3)}
         self.names |= {"10.0.0.9:8080": upstream.address, "127.0.0.1:7413": balancer,
                        "http://:7413": f"http://:{balancer.split(':')[1]}", "bind 127.0.0.1\n": f"bind {region.host}\n",
@@ -572,7 +572,7 @@ class Caddy(Recipe, unittest.TestCase):
 
 class CaddyCurrent(Caddy):
     def program(self, site):
-        return programs.conda(BUILD, "caddy", CADDY)
+        return programs.conda("caddy", CADDY)
 
 
 class HAProxy(Recipe, unittest.TestCase):
@@ -651,7 +651,7 @@ class Traefik(Recipe, unittest.TestCase):
         site.copy("traefik-dynamic.yaml")
         static = site.copy("traefik.yaml")
         static.write_text(static.read_text() + "global: {checkNewVersion: false, sendAnonymousUsage: false}\n")
-        return site.run(programs.conda(BUILD, "traefik", TRAEFIK), f"--configFile={static}")
+        return site.run(programs.conda("traefik", TRAEFIK), f"--configFile={static}")
 
 
 class Programs(unittest.TestCase):

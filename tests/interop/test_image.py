@@ -1,7 +1,7 @@
 """Builds the Dockerfile with buildah and runs the image. A debootstrap root takes the place of the base image, so no
 registry is needed. It compiles a release, which takes minutes.
 
-    python3 test_image.py BUILD"""
+    python3 test_image.py"""
 import json
 import pathlib
 import re
@@ -16,7 +16,6 @@ import notices
 from containers import cluster
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-BUILD = sys.argv[1]
 SLIM = "path-exclude /usr/share/doc/*\npath-include /usr/share/doc/*/copyright\n"  # as in the base image
 
 
@@ -30,7 +29,7 @@ class Image(unittest.TestCase):
 
         [base] = set(re.findall(r"^FROM (\S+)", (ROOT / "Dockerfile").read_text(), re.MULTILINE)) - {"scratch"}
         machines.run([*buildah, "from", "--name=base", "scratch"])
-        machines.run([*buildah, "add", "base", machines.bare_root(BUILD), "/"])
+        machines.run([*buildah, "add", "base", machines.bare_root(), "/"])
         (folder / "slim").write_text(SLIM)
         machines.run([*buildah, "add", "base", folder / "slim", "/etc/dpkg/dpkg.cfg.d/slim"])
         machines.run([*buildah, "commit", "--rm", "--disable-compression", "base", base])

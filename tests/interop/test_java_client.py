@@ -47,7 +47,7 @@ def target():
             f"-Dmdep.outputFile={folder}/dependencies", "-DincludeScope=runtime", "test-compile",
             "dependency:build-classpath")
 
-    built = programs.fetched(BUILD, "java-tests", sources.digest(MODULE, pathlib.Path(__file__)), build)
+    built = programs.fetched("java-tests", sources.digest(MODULE, pathlib.Path(__file__)), build)
     return shutil.copytree(built, pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()), "target"))
 
 
@@ -170,9 +170,8 @@ class ThreeNodes(unittest.TestCase):
         admitted = self.driver.ask("stop")
         cluster.until("all late charges are booked", lambda: all(
             node.ask("status")["cluster"]["fallback_pending"] == 0 for node in self.region.nodes))
-        with gateway.one_connection(self.region.nodes[0]) as node:
-            self.assertEqual([node.ask("usage", attributes={"api_key": f"k{thread}"})["limits"][0]["used"]
-                              for thread in range(200)], admitted)
+        self.assertEqual([self.region.nodes[0].ask("usage", attributes={"api_key": f"k{thread}"})["limits"][0]["used"]
+                          for thread in range(200)], admitted)
 
     def test_a_rolling_restart(self):
         for node in self.region.nodes:

@@ -72,7 +72,7 @@ def boot4() -> pathlib.Path:
                      env=os.environ | {"MAVEN_OPTS": " ".join([*QUICK_START, os.environ.get("MAVEN_OPTS", "")])})
 
     pom = suite.ROOT / "clients" / "java" / "pom.xml"
-    return programs.fetched(suite.BUILD, "spring-boot-4", sources.digest(pom), fetch)
+    return programs.fetched("spring-boot-4", sources.digest(pom), fetch)
 
 
 def classpath(name, boot):
@@ -307,7 +307,6 @@ class Examples(unittest.TestCase):
         self.assertEqual(self.runs() - before, total + 1)
         cluster.until("all late charges are booked", lambda: all(
             node.ask("status")["cluster"]["fallback_pending"] == 0 for node in self.region.nodes))
-        self.enterContext(suite.gateway.one_connection(self.region.nodes[0]))
         self.assertEqual([(self.used("per-key", api_key=key), self.used("per-user", user=f"pro-{key}", plan="pro"))
                           for key in outcomes],
                          [(2 * len(statuses), 10 * len(statuses)) for statuses in outcomes.values()])

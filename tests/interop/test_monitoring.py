@@ -64,7 +64,7 @@ def dashboard_queries():
 class Monitoring(case.Case):
     @classmethod
     def setUpClass(cls):
-        cls.programs = programs.debian(case.OPTIONS.build, "prometheus", ["prometheus"]) / "usr" / "bin"
+        cls.programs = programs.debian("prometheus", ["prometheus"]) / "usr" / "bin"
 
     def promtool(self, *arguments, text=None):
         done = subprocess.run([self.programs / "promtool", *arguments], input=text, capture_output=True, text=True,

@@ -60,7 +60,7 @@ def dependencies():
         run(folder, "npm", "ci", "--ignore-scripts")
 
     files = PACKAGE / "package.json", PACKAGE / "package-lock.json"
-    return programs.fetched(HEADROOMD.parent, "node-client", sources.digest(*files), fetch) / "node_modules"
+    return programs.fetched("node-client", sources.digest(*files), fetch) / "node_modules"
 
 
 @contextlib.contextmanager

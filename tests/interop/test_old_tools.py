@@ -1,7 +1,7 @@
 """deploy/try.sh, from a copy of the source, with the CMake and the gcc of Ubuntu 22.04, and without apt or dpkg.
 Some headers are Debian 11's, which are no newer than that Ubuntu's.
 
-    python3 test_old_tools.py BUILD"""
+    python3 test_old_tools.py"""
 import os
 import pathlib
 import shutil
@@ -15,7 +15,6 @@ import programs
 import tools
 
 HERE = pathlib.Path(__file__).resolve().parent
-BUILD = sys.argv[1]
 OLD_PACKAGES = "libjansson-dev libmaxminddb-dev libmsgpack-dev libutf8proc-dev libxxhash-dev"
 
 
@@ -29,12 +28,12 @@ def old_headers():
         programs.run([*apt, "download", *OLD_PACKAGES.split()], cwd=folder)
         for package in folder.glob("*.deb"):
             programs.run(["dpkg-deb", "-x", package, folder])
-    return programs.fetched(BUILD, "old-headers", OLD_PACKAGES, fetch) / "usr/include"
+    return programs.fetched("old-headers", OLD_PACKAGES, fetch) / "usr/include"
 
 
 class OldTools(unittest.TestCase):
     def test_the_demo_builds_and_runs(self):
-        [cmake] = programs.pypi(BUILD, "cmake", HERE / "cmake.txt").parent.glob("lib/*/*/cmake/data/bin/cmake")
+        [cmake] = programs.pypi("cmake", HERE / "cmake.txt").parent.glob("lib/*/*/cmake/data/bin/cmake")
         gcc = shutil.which("gcc-11") or programs.skip("gcc-11 is not installed")
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         source = shutil.copytree(HERE.parents[1], folder / "source",

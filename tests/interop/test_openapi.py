@@ -17,7 +17,7 @@ limits:
 
 
 def main(build, *options):
-    program = programs.pypi(build, "schemathesis", gateway.HERE / "schemathesis.txt") / "schemathesis"
+    program = programs.pypi("schemathesis", gateway.HERE / "schemathesis.txt") / "schemathesis"
     with tempfile.TemporaryDirectory() as folder, gateway.Region(build, folder, LIMITS, size=1) as region:
         node = region.start().nodes[0]
         token = node.token()

@@ -34,7 +34,7 @@ limits:
 """
 
 
-def released_package(build):
+def released_package():
     """The package of the last release, built from this repository's history."""
     def fetch(folder):
         folder.mkdir()
@@ -46,7 +46,7 @@ def released_package(build):
             mv build/quick/headroom_*.deb ..
             cd .. && rm -r source"""], timeout=3000, cwd=folder,
                      env=os.environ | {"GIT_CEILING_DIRECTORIES": str(folder), "HEADROOM_WERROR": "OFF"})
-    [package] = programs.fetched(build, "released-package", RELEASE, fetch).glob("*.deb")
+    [package] = programs.fetched("released-package", RELEASE, fetch).glob("*.deb")
     return package
 
 
@@ -261,7 +261,7 @@ class Playbook(install_guide.Case):
         guide = install_guide.Guide()
         self.workstation, self.nodes = self.boot_cluster(NODES)
         self.workstation.run("mv build/release/headroom_*.deb new.deb")
-        shutil.copy(released_package(self.build), self.workstation.root / "root/build/release")
+        shutil.copy(released_package(), self.workstation.root / "root/build/release")
         self.workstation.run(guide.take("Write the cluster's files"))
         for name in NODES:
             self.put(f"nodes/{name}/limits.yaml", LIMITS)

@@ -52,8 +52,8 @@ def install(python, folder):
 
 def failed(*groups):
     """Runs each group of tests in a process of its own, side by side. Returns those that have failed."""
-    python = programs.pypi(BUILD, "python-client", TESTS / "requirements.txt") / "python"
-    folder = programs.fetched(BUILD, "python-installs", f"{python} {sources.digest(PACKAGE, pathlib.Path(__file__))}",
+    python = programs.pypi("python-client", TESTS / "requirements.txt") / "python"
+    folder = programs.fetched("python-installs", f"{python} {sources.digest(PACKAGE, pathlib.Path(__file__))}",
                               lambda folder: install(python, folder))
     installs = [str(folder / "wheel"), str(folder / "git")]
     path = [installs[0], TESTS.parent, TESTS.parents[1] / "system" / "region", TESTS.parents[1] / "lib" / "py"]

@@ -23,7 +23,7 @@ def built(name, lock, command):
     def fetch(folder):
         shutil.copytree(CLIENTS, folder)
         programs.run(command, cwd=folder, env={**os.environ, "GOTOOLCHAIN": "local"})
-    return programs.fetched(BUILD, name, "".join((CLIENTS / file).read_text() for file in lock), fetch)
+    return programs.fetched(name, "".join((CLIENTS / file).read_text() for file in lock), fetch)
 
 
 class Clients(unittest.TestCase):
@@ -43,7 +43,7 @@ class Clients(unittest.TestCase):
                 self.assertEqual(json.loads(output), [[[0, 2, 1], [0, 2, 0], [1, 2, 0]], 1])
 
     def test_redis_py(self):
-        self.assert_works(programs.pypi(BUILD, "redis-py", CLIENTS / "requirements.txt") / "python",
+        self.assert_works(programs.pypi("redis-py", CLIENTS / "requirements.txt") / "python",
                           "-B", CLIENTS / "client.py")
 
     def test_ioredis_and_node_redis(self):
@@ -56,7 +56,7 @@ class Clients(unittest.TestCase):
         self.assert_works(built("redis-go", ["go.sum", "main.go"], ["go", "build", "-o", "client", "."]) / "client")
 
     def test_redis_cli(self):
-        root = programs.debian(BUILD, "redis-cli", ["redis-tools"])
+        root = programs.debian("redis-cli", ["redis-tools"])
         cli = [root / "usr/bin/redis-cli", "-h", self.node.host, "-p", str(self.node.redis_port),
                "--tls", "--cacert", credentials.ca()]
         for protocol in "-2", "-3":

@@ -164,12 +164,12 @@ class Traefik(ForwardAuth, Released, unittest.TestCase):
 
 class Istio(ForwardAuth, unittest.TestCase):
     def start(self, site):
-        return ext_authz.start(recipes.BUILD, site, ext_authz.istio)
+        return ext_authz.start(site, ext_authz.istio)
 
 
 class EnvoyGateway(ForwardAuth, unittest.TestCase):
     def start(self, site):
-        return ext_authz.start(recipes.BUILD, site, ext_authz.envoy_gateway)
+        return ext_authz.start(site, ext_authz.envoy_gateway)
 
 
 class Envoy(Checks, Released, unittest.TestCase):
@@ -178,7 +178,7 @@ class Envoy(Checks, Released, unittest.TestCase):
 
     def proxies(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        program = programs.pypi(recipes.BUILD, "envoy", gateway.HERE / "envoy.txt") / "envoy"
+        program = programs.pypi("envoy", gateway.HERE / "envoy.txt") / "envoy"
         region = self.enterContext(new_region(folder)).start()
         sites = Sites(program, folder, self.enterContext(gateway.Upstream()), self.enterContext(contextlib.ExitStack()))
         return sites.start_each(region, region.nodes)

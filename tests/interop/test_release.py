@@ -32,11 +32,11 @@ class Release(unittest.TestCase):
     def setUpClass(cls):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         cls.files = cls.folder / "dist"
-        path = f"{os.environ['PATH']}:{chart.Helm(BUILD).program.parent}"
+        path = f"{os.environ['PATH']}:{chart.Helm().program.parent}"
         subprocess.run(["sh", ROOT / "deploy/release.sh", cls.files], env=os.environ | {"PATH": path}, check=True)
         [cls.tarball] = cls.files.glob("*.tar.gz")
-        cls.dns = programs.debian(BUILD, "dnsmasq", ["dnsmasq-base"])
-        cls.debians = {suite: machines.bare_root(BUILD, suite) for suite in SUITES}
+        cls.dns = programs.debian("dnsmasq", ["dnsmasq-base"])
+        cls.debians = {suite: machines.bare_root(suite) for suite in SUITES}
         machines.enter_mount_namespace()
         cls.copies = cls.folder / "machines"
         cls.copies.mkdir()

@@ -13,11 +13,11 @@ import programs
 
 
 def pip(name: str, *requirements: str) -> pathlib.Path:
-    return programs.pypi(None, name, *requirements)
+    return programs.pypi(name, *requirements)
 
 
 def debian(name: str, *packages: str) -> pathlib.Path:
-    return programs.debian(None, name, packages)
+    return programs.debian(name, packages)
 
 
 def npm(name: str, source: str) -> pathlib.Path:
@@ -29,7 +29,7 @@ def npm(name: str, source: str) -> pathlib.Path:
             shutil.copy(file, folder)
         programs.run(["npm", "ci", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=folder)
 
-    return programs.fetched(None, name, "".join(file.read_text() for file in files), fetch) / "node_modules"
+    return programs.fetched(name, "".join(file.read_text() for file in files), fetch) / "node_modules"
 
 
 if __name__ == "__main__":

@@ -205,8 +205,6 @@ class Sites:
         # A node takes seconds to get ready, so all start now. Servers start when they are needed.
         self.nodes = {key: self.new_node(*json.loads(key)) for key in set(map(node_key, groups))}
         suite.cluster.start_all(list(self.nodes.values()))
-        for node in self.nodes.values():
-            stack.enter_context(suite.gateway.one_connection(node))
         self.sites = {}
 
     def of(self, group):

@@ -113,7 +113,7 @@ def adapter(client):
         programs.skip(f"the {client} client needs {TOOLS[client]}; --only selects other clients")
     pins = [INTEROP / "python_client" / "requirements.txt"] if client == "python" else []
     wanted = sources.digest(source, ROOT / "clients" / client, *pins)
-    return programs.fetched(BUILD, f"adapter-{client}", wanted, build) / "adapter"
+    return programs.fetched(f"adapter-{client}", wanted, build) / "adapter"
 
 
 class Adapter:

@@ -54,7 +54,6 @@ class NodeCase(unittest.TestCase):
         cls.prepare()
         cls.node.start()
         until("the node is ready", lambda: gateway.is_ready(cls.node))
-        cls.enterClassContext(gateway.one_connection(cls.node))
 
     @classmethod
     def prepare(cls):
