@@ -296,6 +296,7 @@ static int prepare(struct hr_run *run)
     int status = hr_run_net_open(run); /* before ports are looked for, which are free in that network */
     run->local.plan.has_links = !run->net.is_own;
     run->local.plan.has_chaos = true;
+    run->local.plan.has_tls = true;
     if (status == HR_EXIT_DONE) {
         status = hr_local_find_programs(&run->local);
     }

@@ -36,7 +36,7 @@ struct hr_copy {
  * scales down. */
 HR_MUST int hr_copy_read(struct hr_copy *copy, const char *folder, uint32_t processors, struct hr_notes *notes);
 
-/* (copy_write.c) Writes a new CA, a certificate and the node files. It is a run's `configure`. */
+/* (copy_write.c) Writes the node files. It is a run's `configure`. */
 HR_MUST int hr_copy_write(const void *copy, const struct hr_local *local);
 
 #endif

@@ -9,13 +9,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/init/init.h"
 #include "cli/local/local_links.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/daemon/start/secret.h"
 #include "node/daemon/start/temp_folder.h"
 #include "node/text/cmd.h"
-
-#define FILE_PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + HR_CONFIG_NAME_BYTES_MAX + 8)
 
 int hr_local_make_folder(struct hr_local *local, const char *folder)
 {
@@ -35,25 +34,70 @@ int hr_local_make_folder(struct hr_local *local, const char *folder)
     return HR_EXIT_DONE;
 }
 
-/* A node's file, or for node_count the links. */
-static int write_file(const struct hr_local *local, uint32_t node, const char *wan_delay)
+struct hr_local_file hr_local_file_create(const struct hr_local *local, const char *name, const char *suffix)
 {
-    char path[FILE_PATH_BYTES];
-    bool is_node = node < local->plan.node_count;
-    (void)snprintf(path, sizeof(path), "%s/%s%s", local->folder, is_node ? local->plan.nodes[node].name : "links",
-                   is_node ? ".yaml" : "");
-    FILE *out = fopen(path, "we");
-    if (out == NULL) {
-        return hr_cmd_fail_errno("cannot write the file", path);
+    struct hr_local_file file;
+    (void)snprintf(file.path, sizeof(file.path), "%s/%s%s", local->folder, name, suffix);
+    file.out = fopen(file.path, "we");
+    return file;
+}
+
+int hr_local_file_close(struct hr_local_file *file)
+{
+    bool is_written = file->out != NULL && ferror(file->out) == 0;
+    is_written = file->out != NULL && fclose(file->out) == 0 && is_written;
+    return is_written ? HR_EXIT_DONE : hr_cmd_fail_errno("cannot write the file", file->path);
+}
+
+static int write_node_file(const struct hr_local *local, uint32_t node)
+{
+    struct hr_local_file file = hr_local_file_create(local, local->plan.nodes[node].name, ".yaml");
+    if (file.out != NULL) {
+        hr_local_plan_write(&local->plan, node, file.out);
     }
-    if (is_node) {
-        hr_local_plan_write(&local->plan, node, out);
-    } else {
-        hr_local_links_write(&local->plan, wan_delay, out);
+    return hr_local_file_close(&file);
+}
+
+static int write_links(const struct hr_local *local, const char *wan_delay)
+{
+    struct hr_local_file file = hr_local_file_create(local, "links", "");
+    if (file.out != NULL) {
+        hr_local_links_write(&local->plan, wan_delay, file.out);
     }
-    bool is_written = ferror(out) == 0;
-    is_written = fclose(out) == 0 && is_written;
-    return is_written ? HR_EXIT_DONE : hr_cmd_fail_errno("cannot write the file", path);
+    return hr_local_file_close(&file);
+}
+
+static int write_pem(const struct hr_local *local, const char *name, struct hr_file_bytes pem)
+{
+    struct hr_local_file file = hr_local_file_create(local, name, "");
+    if (file.out != NULL) {
+        (void)fchmod(fileno(file.out), 0600); /* one of them is a key */
+        (void)fwrite(pem.at, 1, pem.bytes, file.out);
+    }
+    return hr_local_file_close(&file);
+}
+
+/* Nodes accept any certificate of their CA, so one serves all. */
+static int write_certificates(const struct hr_local *local)
+{
+    static const char *const hosts[] = {"127.0.0.1", NULL};
+    struct hr_certificate ca = {0}, node = {0};
+    struct hr_problem problem = {0};
+    const bool are_made =
+        hr_certificate_new_ca("local", &ca, &problem) &&
+        hr_certificate_new_node(&ca, "local", hosts, (struct hr_file_bytes){NULL, 0}, &node, &problem);
+    int status = are_made ? write_pem(local, HR_LOCAL_CA, ca.certificate) : hr_cmd_fail(&problem);
+    if (status == HR_EXIT_DONE) {
+        status = write_pem(local, HR_LOCAL_CERTIFICATE, node.certificate);
+    }
+    if (status == HR_EXIT_DONE) {
+        status = write_pem(local, HR_LOCAL_KEY, node.key);
+    }
+    free(ca.certificate.at);
+    free(ca.key.at);
+    free(node.certificate.at);
+    free(node.key.at);
+    return status;
 }
 
 int hr_local_write_files(struct hr_local *local, const char *wan_delay)
@@ -63,12 +107,11 @@ int hr_local_write_files(struct hr_local *local, const char *wan_delay)
     if (!hr_secret_keep(local->folder, &key, &problem) || !hr_local_plan_find_ports(&local->plan, &problem)) {
         return hr_cmd_fail(&problem);
     }
-    uint32_t count = local->plan.node_count + local->plan.has_links;
-    int status = HR_EXIT_DONE;
-    for (uint32_t i = 0; i < count && status == HR_EXIT_DONE; i++) {
-        status = write_file(local, i, wan_delay);
+    int status = local->plan.has_tls ? write_certificates(local) : HR_EXIT_DONE;
+    for (uint32_t node = 0; node < local->plan.node_count && status == HR_EXIT_DONE; node++) {
+        status = write_node_file(local, node);
     }
-    return status;
+    return status == HR_EXIT_DONE && local->plan.has_links ? write_links(local, wan_delay) : status;
 }
 
 static int remove_one(const char *path, const struct stat *stat, int kind, struct FTW *at)

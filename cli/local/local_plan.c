@@ -213,6 +213,9 @@ void hr_local_plan_write(const struct hr_local_plan *plan, uint32_t node, FILE *
     write_address(out, "}\nadvertise: {gossip: \"tcp://", reached_at(plan, own));
     (void)fputs("}\ncluster: {name: local, secret_file: secret, join: ", out);
     write_joins(plan, out);
+    if (plan->has_tls) {
+        (void)fputs(",\n          " HR_LOCAL_TLS, out);
+    }
     (void)fputs("}\nregions: {", out);
     for (uint32_t region = 0; region < plan->region_count; region++) {
         (void)fprintf(out, "%s\"%s\": {}", region == 0 ? "" : ", ", plan->regions[region]);

@@ -19,6 +19,12 @@
 #define HR_LOCAL_REGIONS_MAX HR_REGIONS_MAX
 #define HR_LOCAL_NODES_MAX 64 /* of all regions together */
 
+/* With has_tls, the folder has these files, and each node file this key under `cluster`. */
+#define HR_LOCAL_CA "local-ca.pem"
+#define HR_LOCAL_CERTIFICATE "local-node.pem"
+#define HR_LOCAL_KEY "local-node.key"
+#define HR_LOCAL_TLS "tls: {ca: " HR_LOCAL_CA ", certificate: " HR_LOCAL_CERTIFICATE ", key: " HR_LOCAL_KEY "}"
+
 struct hr_local_node {
     char name[HR_CONFIG_NAME_BYTES_MAX + 1]; /* REGION-NUMBER */
     uint32_t region;
@@ -36,6 +42,7 @@ struct hr_local_plan {
     char envoy_config[HR_CONFIG_PATH_BYTES_MAX + 1]; /* the same */
     bool has_chaos;                                  /* faults may be injected into the nodes */
     bool has_links;                                  /* what goes between nodes leads through relays (local_links.h) */
+    bool has_tls;                                    /* between nodes */
     bool has_single_owners;                          /* so a node may serve without owning a partition */
 };
 

@@ -113,7 +113,7 @@ class Small(Case):
         self.assertEqual(self.children(), 4)  # with the links
         node = yaml.safe_load(next(self.scratch.glob("*/iad-1.yaml")).read_text(encoding="utf-8"))
         self.assertEqual(node["regions"], {"fra": {"weight": 3}, "iad": {"weight": 1}, "new": {"weight": 0}})
-        self.assertEqual((node["cluster"]["call_deadline"], node["cluster"]["tls"]["ca"]), ("70ms", "ca.pem"))
+        self.assertEqual((node["cluster"]["call_deadline"], node["cluster"]["tls"]["ca"]), ("70ms", "local-ca.pem"))
         self.assertEqual(node.pop("limits"), str(self.prod / "shared/limits.yaml"))
         self.assertNotIn(str(self.prod), str(node))
 
