@@ -1,5 +1,5 @@
 /* Reads bytes as rules of global caps, as a snapshot or the receipts of a count, and as a floor or a share. What is
- * read is written again as the same bytes. Also reads them as published weights. */
+ * read is written again as the same bytes. Also reads them as published weights, and as a missing quota. */
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -29,6 +29,25 @@ static void read_stored_regions(struct hr_span input)
     require(stored.tags.count <= HR_REGIONS_MAX && stored.weighted >> stored.tags.count == 0);
 }
 
+/* The input is the record's payload. The map gets an entry only if the record is accepted. */
+static void restore_removed_quota(struct hr_span input)
+{
+    static uint64_t memory[(64U << 10) / 8];
+    struct hr_bump bump = {.at = memset(memory, 0, sizeof(memory))};
+    struct hr_replicated_map map;
+    hr_replicated_map_init(&map, 4, 1024, 1, 1, &bump);
+    require(bump.taken <= sizeof(memory));
+
+    const char key[] = {HR_RECORD_CUSTODY, 'm', 1, 2, 3, 4};
+    const struct hr_record record = {HR_RECORD_CUSTODY, {key, sizeof(key)}, input};
+    require(hr_cap_is_removed_quota(&record));
+    const enum hr_err err = hr_cap_restore_removed_quota(&map, &record);
+    struct hr_span value;
+    if (hr_replicated_map_find(&map, HR_SPAN(".missing.\1\2\3\4"), &value)) {
+        require(err == HR_OK && value.bytes == 4 && memcmp(value.at, input.at + input.bytes - 4, 4) == 0);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     static struct hr_cap_rules rules;
@@ -38,6 +57,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     struct hr_cap_floor_snapshot floor;
     struct hr_span input = {(const char *)data, bytes};
     read_stored_regions(input);
+    restore_removed_quota(input);
     if (hr_cap_rules_decode(input, &rules) == HR_OK) {
         require(hr_cap_rules_encode(&rules, again) == bytes && memcmp(again, data, bytes) == 0);
         for (uint32_t i = 0; i < rules.count; i++) {
