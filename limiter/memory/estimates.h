@@ -94,6 +94,9 @@ void hr_estimates_mark_partition(struct hr_estimates *estimates, uint32_t partit
 /* The partition's counters with `durability: memory` are lost. That is an incident only if there is such a quota. */
 void hr_estimates_mark_memory(struct hr_estimates *estimates, uint32_t partition);
 
+/* Takes back the marks of HR_CAUSE_FULL_MEMORY since the last commit, unless there are marks of another cause. */
+void hr_estimates_unmark_full_memory(struct hr_estimates *estimates);
+
 /* Call on every tick. A node learns of a fault up to half a second late, so this also marks the last resets. */
 void hr_estimates_set_unsettled(struct hr_estimates *estimates, bool is_unsettled, hr_ns now);
 

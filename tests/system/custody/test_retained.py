@@ -75,6 +75,21 @@ class Retained(case.Case):
         small.start()
         self.assert_recovered(region, periodic + strict)
 
+    def test_a_pool_that_is_lowered_by_a_clean_restart_leaves_usage_exact(self) -> None:
+        """The node's store has more counters than the new pool, but its part of them fits."""
+        spent = quotas.keys(3000)
+        region = self.start(spent)
+        node = region.nodes[-1]
+        cluster.until("it has its copies", lambda: node.ask("status")["counters"] > 1900)
+        quotas.await_stored(region.nodes)
+        node.stop()
+        node.write(counters=1500)
+        node.start()
+        self.assertGreater(node.ask("status")["restored_without_room"], 0)
+        self.assert_recovered(region, spent)
+        rows = [answer["limits"][0] for answer in quotas.ask_all(region.nodes[0], "usage", spent)]
+        self.assertEqual({row.get("accuracy", "exact") for row in rows}, {"exact"})
+
     def test_a_node_does_not_start_with_a_pool_too_small_for_the_counters_that_it_holds(self) -> None:
         spent = quotas.keys(3000)
         region = self.start(spent, size=2)
