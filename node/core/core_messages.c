@@ -29,7 +29,7 @@ static void receive_swim(struct hr_core *core, uint64_t from, struct hr_span bod
 static void receive_ownership(struct hr_core *core, const struct hr_opened *message, uint32_t member, struct hr_now now)
 {
     hr_replicated_map_catch_up(&core->replicated_map, message->from, &core->outbox);
-    if (hr_placement_check_admits(core, member, now.steady)) {
+    if (hr_placement_check_admits(core, member)) {
         hr_core_replicate_batches(core, now);
         hr_ownership_receive(core->ownership, message->kind, member, message->body, now);
         hr_core_store_arrivals(core, now.steady);
@@ -326,13 +326,6 @@ bool hr_core_has_packet(const struct hr_core *core)
            (core->router != NULL && hr_router_has_message(core->router));
 }
 
-/* A node that waits for a newer limits file acknowledges no copies. Owners would wait for it while they heard it. */
-static bool is_withheld(const struct hr_core *core, enum hr_peer_message_kind kind, hr_ns now)
-{
-    return (kind == HR_PEER_MESSAGE_HEARTBEAT || kind == HR_PEER_MESSAGE_RELAY) &&
-           hr_file_check_newer(core->first, now) != HR_MEMBER_NONE;
-}
-
 bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_packet *ret_packet)
 {
     struct hr_peer_message message;
@@ -356,9 +349,6 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
             return true;
         }
         hr_assert(info->senders != HR_SENDERS_OWN_NODE);
-        if (is_withheld(core, message.kind, now.steady)) {
-            continue;
-        }
         size_t bytes = hr_envelope_seal(&core->envelope, &message, core->members, core->packet);
         if (bytes > 0 && address_message(core, &message, ret_packet)) {
             ret_packet->bytes = (struct hr_span){(const char *)core->packet, bytes};

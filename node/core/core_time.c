@@ -219,9 +219,6 @@ bool hr_core_leave(struct hr_core *core, struct hr_now now)
     if (core->is_alone || core->first != core || core->has_left || hr_swim_is_displaced(core->swim)) {
         return true;
     }
-    if (hr_file_check_newer(core, now.steady) != HR_MEMBER_NONE) {
-        return true; /* it has not joined in this run, and can hand nothing over */
-    }
     if (core->loose != NULL) {
         hr_loose_leave(core->loose);
     }

@@ -17,67 +17,95 @@ void hr_file_check_open(struct hr_core *first)
     first->placement_check.file.is_open = !first->is_alone;
 }
 
-static bool has_same(const struct hr_file_check *check, uint32_t member)
-{
-    const struct hr_file_version *version = &check->answers[member].version;
-    return version->accepted_at.ns != 0 && version->digest == check->own.digest;
-}
-
-static bool has_newer(const struct hr_file_check *check, uint32_t member, hr_ns now)
-{
-    const struct hr_file_answer *answer = &check->answers[member];
-    return !has_same(check, member) && answer->version.accepted_at.ns > check->own.accepted_at.ns &&
-           (answer->serves || now < answer->counts_until);
-}
-
-static bool has_majority_same(const struct hr_core *first)
-{
-    const struct hr_partition_map *map = hr_ownership_map(first->ownership);
-    hr_node_set same = 0;
-    for (uint32_t i = 0; i < first->members->count; i++) {
-        const uint8_t node = hr_partition_map_find(map, first->members->all[i].id);
-        if (node != HR_NODE_NONE && (i == first->members->self || has_same(&first->placement_check.file, i))) {
-            same |= hr_node_bit(node);
-        }
-    }
-    return same != 0 && hr_partition_map_is_majority(map, same, 0);
-}
-
-uint32_t hr_file_check_newer(const struct hr_core *first, hr_ns now)
+static bool has_same(const struct hr_core *first, uint32_t member)
 {
     const struct hr_file_check *check = &first->placement_check.file;
-    for (uint32_t i = 0; check->is_open && i < first->members->count; i++) {
-        if (hr_member_is_live(&first->members->all[i]) && has_newer(check, i, now)) {
-            return has_majority_same(first) ? HR_MEMBER_NONE : i;
+    const struct hr_file_version *version = &check->answers[member].version;
+    return member == first->members->self || (version->accepted_at.ns != 0 && version->digest == check->own.digest);
+}
+
+static bool has_newer(const struct hr_core *first, uint32_t member)
+{
+    const struct hr_file_check *check = &first->placement_check.file;
+    return !has_same(first, member) && check->answers[member].version.accepted_at.ns > check->own.accepted_at.ns;
+}
+
+static bool runs_newer(const struct hr_core *first, uint32_t member)
+{
+    return hr_member_is_live(&first->members->all[member]) && has_newer(first, member);
+}
+
+typedef bool member_test(const struct hr_core *first, uint32_t member);
+
+static uint32_t find_member(const struct hr_core *first, member_test *test)
+{
+    for (uint32_t i = 0; i < first->members->count; i++) {
+        if (test(first, i)) {
+            return i;
         }
     }
     return HR_MEMBER_NONE;
 }
 
-void hr_file_check_note(struct hr_core *first, uint32_t member, struct hr_file_version version, bool serves, hr_ns now)
+static bool holds_for_majority(const struct hr_core *first, member_test *test)
+{
+    const struct hr_partition_map *map = hr_ownership_map(first->ownership);
+    hr_node_set nodes = 0;
+    for (uint32_t i = 0; i < first->members->count; i++) {
+        const uint8_t node = hr_partition_map_find(map, first->members->all[i].id);
+        if (node != HR_NODE_NONE && test(first, i)) {
+            nodes |= hr_node_bit(node);
+        }
+    }
+    return nodes != 0 && hr_partition_map_is_majority(map, nodes, 0);
+}
+
+static bool is_outdated(const struct hr_core *first)
+{
+    return first->placement_check.file.is_open && find_member(first, has_newer) != HR_MEMBER_NONE &&
+           !holds_for_majority(first, has_same);
+}
+
+uint32_t hr_file_check_newer(const struct hr_core *first)
+{
+    const bool must_wait = is_outdated(first) && !first->placement_check.file.is_needed;
+    return must_wait ? find_member(first, runs_newer) : HR_MEMBER_NONE;
+}
+
+void hr_file_check_tick(struct hr_core *first, hr_ns now)
 {
     struct hr_file_check *check = &first->placement_check.file;
-    struct hr_file_answer *answer = &check->answers[member];
-    if (answer->serves || answer->version.accepted_at.ns != version.accepted_at.ns) {
-        answer->counts_until = now + HR_FILE_CHECK_GRACE_NS;
+    if (!is_outdated(first)) {
+        check->is_open &= hr_ownership_wait_state(first->ownership).reason != HR_WAIT_NONE;
+        check->needed_at = 0;
+    } else if (check->needed_at == 0 || holds_for_majority(first, runs_newer)) {
+        check->needed_at = now + HR_FILE_CHECK_GRACE_NS;
     }
-    answer->is_known = true;
-    answer->serves = serves;
-    answer->version = version;
+    check->is_needed = check->needed_at != 0 && now >= check->needed_at;
+}
 
-    if (serves && has_same(check, member)) {
+void hr_file_check_note(struct hr_core *first, uint32_t member, struct hr_file_version version, bool serves)
+{
+    struct hr_file_check *check = &first->placement_check.file;
+    check->answers[member] = (struct hr_file_answer){.is_known = true, .version = version};
+    if (serves && has_same(first, member)) {
         check->is_open = false;
     }
 }
 
-bool hr_file_check_admits(const struct hr_core *first, uint32_t member, hr_ns now)
+bool hr_file_check_must_ask(const struct hr_core *first, uint32_t member)
 {
     const struct hr_file_check *check = &first->placement_check.file;
-    if (!check->is_open) {
-        return true;
+    return check->is_open && (!check->answers[member].is_known || is_outdated(first));
+}
+
+/* An outdated node must have withdrawn before it hears of any lease. */
+bool hr_file_check_admits(const struct hr_core *first, uint32_t member)
+{
+    const struct hr_file_check *check = &first->placement_check.file;
+    if (check->is_open && !check->answers[member].is_known) {
+        return false;
     }
-    if (has_newer(check, member, now)) { /* gossip may not know yet that it is alive */
-        return has_majority_same(first);
-    }
-    return check->answers[member].is_known && hr_file_check_newer(first, now) == HR_MEMBER_NONE;
+    return !is_outdated(first) || check->is_needed ||
+           hr_ownership_wait_state(first->ownership).reason == HR_WAIT_LIMITS;
 }

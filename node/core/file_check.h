@@ -1,11 +1,12 @@
 /* File check: a node that starts with an unchanged limits file may have missed a change while it was down. It compares
  * that file with those of its region before it takes partitions (docs/internals/adr/0097).
  *
- * The node withdraws while a live member serves with another file that it accepted later. These rules prevent stalls:
+ * The node withdraws while a live member has another file that it accepted later. These rules prevent stalls:
  *
  * - One serving member with the same file ends the check, because a rollout may be half done.
- * - The node does not wait if the nodes with its file are a majority, because the others cannot serve without them.
- * - A member without a majority counts only for HR_FILE_CHECK_GRACE_NS, because it may need this node's vote.
+ * - The node does not wait if the nodes with its file are a majority, because a rollout may only have begun.
+ * - If the running nodes with a newer file have been no majority for HR_FILE_CHECK_GRACE_NS, the node is *needed* for a
+ *   failover, and joins. It withdraws again as soon as they are one.
  *
  * The placement check (placement_check.h) carries the messages. Thread: the first worker's. Pure. Memory: the struct,
  * zero-filled at first. */
@@ -22,12 +23,13 @@ struct hr_file_version {
 };
 
 struct hr_file_check {
-    bool is_open; /* at most until the node answers requests */
+    bool is_open; /* at most until the node answers requests, and is not outdated */
+    bool is_needed;
+    hr_ns needed_at; /* 0: the node is not outdated */
     struct hr_file_version own;
     struct hr_file_answer {
-        bool is_known, serves;
+        bool is_known;
         struct hr_file_version version;
-        hr_ns counts_until; /* if the member does not serve */
     } answers[HR_MEMBERS_MAX];
 };
 
@@ -39,12 +41,16 @@ struct hr_file_version hr_file_check_version(const struct hr_core *first);
 void hr_file_check_open(struct hr_core *first);
 
 /* The member for whose file the node withdraws, or HR_MEMBER_NONE. */
-uint32_t hr_file_check_newer(const struct hr_core *first, hr_ns now);
+uint32_t hr_file_check_newer(const struct hr_core *first);
 
 /* The rest is for the placement check. */
-void hr_file_check_note(struct hr_core *first, uint32_t member, struct hr_file_version version, bool serves, hr_ns now);
+void hr_file_check_tick(struct hr_core *first, hr_ns now);
+void hr_file_check_note(struct hr_core *first, uint32_t member, struct hr_file_version version, bool serves);
 
-/* False: the member's ownership messages must be ignored, and it must be asked. */
-bool hr_file_check_admits(const struct hr_core *first, uint32_t member, hr_ns now);
+/* True until the member has answered, and again while this node is outdated, since files may change. */
+bool hr_file_check_must_ask(const struct hr_core *first, uint32_t member);
+
+/* False: the member's ownership messages must be ignored. */
+bool hr_file_check_admits(const struct hr_core *first, uint32_t member);
 
 #endif

@@ -111,7 +111,7 @@ static void answer_file(struct hr_core *first, uint32_t member, hr_ns now)
 }
 
 /* Another release may write the same limits differently. */
-static void note_file(struct hr_core *first, uint32_t member, struct hr_le_reader in, hr_ns now)
+static void note_file(struct hr_core *first, uint32_t member, struct hr_le_reader in)
 {
     const bool is_comparable = hr_le_read_u8(&in) == HR_PROTOCOL_LEVEL;
     const bool serves = hr_le_read_u8(&in) != 0;
@@ -120,7 +120,7 @@ static void note_file(struct hr_core *first, uint32_t member, struct hr_le_reade
         version.digest = hr_le_read_u64(&in);
         version.accepted_at.ns = (int64_t)hr_le_read_u64(&in);
     }
-    hr_file_check_note(first, member, version, serves, now);
+    hr_file_check_note(first, member, version, serves);
 }
 
 /* The level alone does not tell, because a member reads as level 6 until its own is heard. */
@@ -183,13 +183,13 @@ void hr_placement_check_receive(struct hr_core *first, uint32_t member, struct h
         answer_file(first, member, now);
         answer(first, member);
     } else if (form == FORM_FILE && body.bytes >= FILE_BYTES) {
-        note_file(first, member, in, now);
+        note_file(first, member, in);
     } else if (form == FORM_DIGEST && body.bytes == 1 + sizeof(uint64_t)) {
         note_digest(first, member, hr_le_read_u64(&in), now);
     } else if (form <= FORM_NUMBERS && first->placement_check.is_open) {
         compare(first, member, in, form == FORM_NUMBERS);
     } else if (form <= FORM_NUMBERS && names_no_file(first, member)) {
-        hr_file_check_note(first, member, (struct hr_file_version){0}, false, now);
+        hr_file_check_note(first, member, (struct hr_file_version){0}, false);
     }
 }
 
@@ -241,11 +241,11 @@ static void ask(struct hr_core *first, uint32_t member)
     hr_outbox_send(&first->outbox, HR_PEER_MESSAGE_PLACEMENT, first->members->all[member].id, HR_SPAN(""));
 }
 
-bool hr_placement_check_admits(struct hr_core *first, uint32_t member, hr_ns now)
+bool hr_placement_check_admits(struct hr_core *first, uint32_t member)
 {
     const bool agrees =
         !is_open(first) || (first->placement_check.agrees[member] && hr_placement_check_difference(first) == NULL);
-    if (agrees && hr_file_check_admits(first, member, now)) {
+    if (agrees && hr_file_check_admits(first, member)) {
         return true;
     }
     ask(first, member);
@@ -259,7 +259,7 @@ static void ask_for_files(struct hr_core *first, hr_ns now)
     for (uint32_t i = 0; i < members->count; i++) {
         const struct hr_member *member = &members->all[i];
         if (i != members->self && hr_member_is_live(member) &&
-            strcmp(member->region, members->all[members->self].region) == 0 && !hr_file_check_admits(first, i, now)) {
+            strcmp(member->region, members->all[members->self].region) == 0 && hr_file_check_must_ask(first, i)) {
             first->placement_check.ask_at = now + ASK_NS;
             ask(first, i);
         }
@@ -269,13 +269,11 @@ static void ask_for_files(struct hr_core *first, hr_ns now)
 bool hr_placement_check_tick(struct hr_core *first, hr_ns now)
 {
     struct hr_placement_check *check = &first->placement_check;
-    if (check->file.is_open && hr_ownership_wait_state(first->ownership).reason == HR_WAIT_NONE) {
-        check->file.is_open = false;
-    }
+    hr_file_check_tick(first, now);
     if (check->file.is_open && now >= check->ask_at) {
         ask_for_files(first, now);
     }
-    return hr_placement_check_difference(first) != NULL || hr_file_check_newer(first, now) != HR_MEMBER_NONE;
+    return hr_placement_check_difference(first) != NULL || hr_file_check_newer(first) != HR_MEMBER_NONE;
 }
 
 void hr_placement_check_open(struct hr_core *first, bool compares_numbers)

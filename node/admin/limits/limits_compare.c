@@ -82,7 +82,7 @@ void hr_limits_compare_turn(struct hr_limits_compare *compare, const struct hr_c
     hr_placement_check_announce(first, compare->digest);
 
     const struct hr_placement_conflict *difference = hr_placement_check_difference(first);
-    const uint32_t newer = hr_file_check_newer(first, now);
+    const uint32_t newer = hr_file_check_newer(first);
     if (difference != NULL && !compare->is_outdated) {
         log_refusal(control, difference);
     } else if (newer != HR_MEMBER_NONE && !compare->is_outdated) {

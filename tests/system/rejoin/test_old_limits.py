@@ -111,6 +111,13 @@ class OldLimits(three_nodes.Case):
         self.start("eu-1", "eu-2")
         self.until_ready("eu-1", "eu-2")
 
+        # Once the third is back with the newer file, the outdated node is no longer needed.
+        self.write("eu-3/limits.yaml", OLD)
+        self.start("eu-3")
+        self.until_told("eu-2", "not_ready", "Give it the limits file of the other nodes")
+        self.until_ready("eu-1", "eu-3")
+        self.assert_left(paid=0, free=90)
+
 
 if __name__ == "__main__":
     cli.main()

@@ -76,6 +76,36 @@ static void a_minority_with_an_older_file_waits(void **state)
     run((struct scenario){"rrrbb", "22211", "sssww"});
 }
 
+static uint32_t held_by(uint32_t index)
+{
+    return hr_ownership_counts(hr_core_ownership(cluster.cores[index]), cluster_now(&cluster, index).steady).held;
+}
+
+static void an_outdated_node_owns_partitions_only_while_it_is_needed(void **state)
+{
+    (void)state;
+    for (uint32_t failed = 0; failed < 2; failed++) {
+        open_region(3);
+        set_file(0, 2);
+        set_file(1, 2);
+        cluster_crash(&cluster, 2);
+        boot(2, 1);
+        cluster_run(&cluster, 2 * HR_FILE_CHECK_GRACE_NS);
+        assert_int_equal(held_by(0) + held_by(1), HR_PARTITIONS);
+
+        cluster_crash(&cluster, failed);
+        cluster_run(&cluster, 4 * HR_FILE_CHECK_GRACE_NS);
+        assert_int_equal(hr_core_wait_reason(cluster.cores[2]), HR_WAIT_NONE);
+        assert_int_equal(held_by(1 - failed) + held_by(2), HR_PARTITIONS);
+
+        boot(failed, 2);
+        cluster_run(&cluster, 2 * HR_FILE_CHECK_GRACE_NS);
+        assert_int_equal(hr_core_wait_reason(cluster.cores[2]), HR_WAIT_LIMITS);
+        assert_int_equal(held_by(0) + held_by(1), HR_PARTITIONS);
+        cluster_deinit(&cluster);
+    }
+}
+
 static void a_rollout_that_is_half_done_goes_on(void **state)
 {
     (void)state;
@@ -96,6 +126,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_minority_with_an_older_file_waits),
+        cmocka_unit_test(an_outdated_node_owns_partitions_only_while_it_is_needed),
         cmocka_unit_test(a_rollout_that_is_half_done_goes_on),
         cmocka_unit_test(a_cold_start_does_not_stall),
     };
