@@ -5,8 +5,8 @@
  * counters overwrite the copies, so the record never makes this node the holder of counters that the store does not
  * have yet.
  *
- * Custody: version 1, cluster id 8, version 8 of the map, the room for counters 8, has_lost_store 1, and what
- * recovery_record.c writes. It has a kind of its own, which earlier releases ignore.
+ * Custody: version 1, cluster id 8, version 8 of the map, each worker's room for counters 4, the number of workers 4,
+ * has_lost_store 1, and what recovery_record.c writes. It has a kind of its own, which earlier releases ignore.
  *
  * Succession, for each half of the partitions, and only with shared strict caps: version 1, cluster id 8, version 8 of
  * the map, then for each partition its predecessors 4 and 4, own_since 4, own_name 4 and is_pinned 1.
@@ -100,15 +100,16 @@ static struct hr_le_writer begin_record(struct hr_ownership *ownership)
     return writer;
 }
 
-static uint64_t room_for_counters(const struct hr_holdings *holdings)
+static uint32_t room_per_worker(const struct hr_holdings *holdings)
 {
-    return (uint64_t)hr_limiter_pool_use(holdings->limiters[0], HR_POOL_COUNTERS).max * holdings->worker_count;
+    return (uint32_t)hr_limiter_pool_use(holdings->limiters[0], HR_POOL_COUNTERS).max;
 }
 
 static void put_custody(struct hr_ownership *ownership, struct hr_store_batch *batch)
 {
     struct hr_le_writer writer = begin_record(ownership);
-    hr_le_write_u64(&writer, room_for_counters(&ownership->holdings));
+    hr_le_write_u32(&writer, room_per_worker(&ownership->holdings));
+    hr_le_write_u32(&writer, ownership->holdings.worker_count);
     hr_le_write_u8(&writer, ownership->view.has_lost_store);
     hr_recovery_write(&ownership->handover.recovery, &writer);
     put(batch, &custody_key, ownership->record, writer.used);
@@ -230,7 +231,9 @@ static enum hr_err restore_custody(struct hr_ownership *ownership, struct hr_spa
         return HR_E_CORRUPT;
     }
     if (read_map_version(&ownership->view, &reader)) {
-        ownership->has_less_room = hr_le_read_u64(&reader) > room_for_counters(&ownership->holdings);
+        const uint32_t room = hr_le_read_u32(&reader), workers = hr_le_read_u32(&reader);
+        ownership->may_have_less_room =
+            room > room_per_worker(&ownership->holdings) || workers != ownership->holdings.worker_count;
         if (hr_le_read_u8(&reader) != 0) { /* the map record cannot tell this if all its partitions are moving */
             ownership->view.has_lost_store = true;
             hr_holdings_forget(&ownership->holdings);
@@ -327,7 +330,7 @@ enum hr_err hr_ownership_restore(struct hr_ownership *ownership, const struct hr
 bool hr_ownership_needs_former_room(const struct hr_ownership *ownership)
 {
     bool needs = false;
-    for (uint32_t p = 0; p < HR_PARTITIONS && ownership->has_less_room; p++) {
+    for (uint32_t p = 0; p < HR_PARTITIONS && ownership->may_have_less_room; p++) {
         needs |= hr_ownership_may_hold(ownership, p);
     }
     return needs;

@@ -28,7 +28,7 @@ struct hr_ownership {
     uint64_t own_cluster_id, founded; /* the id for a region that this node founds, and how often it did */
     bool has_begun;                   /* it has been ticked */
     enum hr_layout configured_layout;
-    bool has_less_room;      /* for counters than in the last run */
+    bool may_have_less_room; /* for some counters than in the last run: each worker has a pool of its own */
     bool has_agreed;         /* to a single owner */
     bool has_shares;         /* see hr_ownership_set_has_shares */
     bool stores_successions; /* once the store has them they are kept current, or an outdated pin would count */

@@ -320,7 +320,7 @@ static bool check_room(const struct hr_restore *restore, struct hr_problem *prob
         return true;
     }
     hr_problem_what(problem, "memory.counters is too low for stored counters that no other node has taken; "
-                             "start with the earlier value");
+                             "start with the earlier values of memory.counters and node.workers");
     hr_problem_where(problem, "%s", restore->data);
     return false;
 }

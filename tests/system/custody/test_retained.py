@@ -1,6 +1,7 @@
 """Counters for which the new owner has no room stay with their former owner, and block nothing.
 
 Run as region/case.py describes."""
+import contextlib
 import subprocess
 
 import case
@@ -90,16 +91,43 @@ class Retained(case.Case):
         rows = [answer["limits"][0] for answer in quotas.ask_all(region.nodes[0], "usage", spent)]
         self.assertEqual({row.get("accuracy", "exact") for row in rows}, {"exact"})
 
+    def assert_refused(self, region: cluster.Cluster, node: cluster.Node, setting: str) -> None:
+        refused = subprocess.run([region.program, "--config", node.file], capture_output=True, text=True, check=False,
+                                 timeout=cluster.START_S_MAX)
+        self.assertNotEqual(refused.returncode, 0)
+        self.assertIn(setting, refused.stderr)
+
+    def test_a_node_does_not_start_with_workers_that_split_the_pool_too_finely(self) -> None:
+        """One worker gets all the counters of an organisation, but only a quarter of the pool."""
+        limits = case.limits_file("name: seats, key: [org, user], shard_by: [org], quota: 10/year")
+        region = self.region(limits, size=2, counters=8000, deadline=cluster.COUNTING_DEADLINE)
+
+        def admitted() -> int:
+            calls = [("check", {"attributes": {"org": "big", "user": user}, "cost": 10}) for user in range(3500)]
+            with contextlib.closing(region.nodes[0].client()) as client:
+                batches = [client.ask_all(calls[at:at + quotas.BATCH]) for at in range(0, len(calls), quotas.BATCH)]
+            return sum(case.admitted(answers) for answers in batches)
+
+        quotas.start(region)
+        self.assertEqual(admitted(), 3500)
+        quotas.await_stored(region.nodes)
+        holder = max(region.nodes, key=lambda node: node.ask("status")["counters"])
+        for node in region.nodes:
+            node.kill()
+        holder.write(workers=4)
+        self.assert_refused(region, holder, "node.workers")
+
+        holder.write()
+        quotas.start(region)
+        self.assertEqual(admitted(), 0)
+
     def test_a_node_does_not_start_with_a_pool_too_small_for_the_counters_that_it_holds(self) -> None:
         spent = quotas.keys(3000)
         region = self.start(spent, size=2)
         for node in region.nodes:
             node.kill()
         node.write(counters=1000)
-        refused = subprocess.run([region.program, "--config", node.file], capture_output=True, text=True, check=False,
-                                 timeout=cluster.START_S_MAX)
-        self.assertNotEqual(refused.returncode, 0)
-        self.assertIn("memory.counters is too low", refused.stderr)
+        self.assert_refused(region, node, "memory.counters is too low")
 
         node.write()
         quotas.start(region)
