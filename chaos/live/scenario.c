@@ -536,8 +536,7 @@ static bool read_step(const struct reader *r, hr_doc_node node, struct hr_fault_
 {
     hr_ns step = 0;
     bool is_read = take_words(r->doc, node, fault);
-    const char *size = fault->argument + (fault->argument[0] == '+');
-    if (!is_read || !hr_notation_duration(hr_span_of(size), &step)) {
+    if (!is_read || !hr_notation_duration(hr_span_of(fault->argument), &step)) {
         return hr_doc_fault(r->doc, node, r->problem,
                             "step-wall takes a region or node, and a duration, such as `step-wall: us -32d`");
     }

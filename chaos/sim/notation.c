@@ -10,7 +10,8 @@
 bool hr_notation_duration(struct hr_span text, hr_ns *ret_ns)
 {
     bool is_negative = text.bytes > 0 && text.at[0] == '-';
-    const struct hr_span amount = {text.at + is_negative, text.bytes - is_negative};
+    bool has_sign = is_negative || (text.bytes > 0 && text.at[0] == '+');
+    const struct hr_span amount = {text.at + has_sign, text.bytes - has_sign};
     bool is_zero = hr_span_equal(amount, HR_SPAN("0s")) || hr_span_equal(amount, HR_SPAN("0ms"));
     uint64_t ns = 0;
     if (!is_zero && hr_period_parse(amount, &ns) != HR_OK) {

@@ -613,7 +613,7 @@ static uint32_t split(struct hr_span line, struct hr_span words[WORDS_MAX])
 static bool parse_number(struct hr_span word, int64_t *ret_number)
 {
     bool is_negative = word.bytes > 0 && word.at[0] == '-';
-    size_t begin = is_negative ? 1 : 0;
+    size_t begin = is_negative || (word.bytes > 0 && word.at[0] == '+') ? 1 : 0;
     int64_t number = 0;
     if (word.bytes == begin || word.bytes > 15 + begin) {
         return false;

@@ -262,6 +262,8 @@ static void durations_percentages_and_regions_are_written_as_in_a_scenario(void 
         {"1s 2s slow eu 5ms", "1000 2000 slow eu 5000"},
         {"1s 2s slow eu 300us", "1000 2000 slow eu 300"},
         {"1s 2s step-wall eu -1h", "1000 2000 step-wall eu -3600000"},
+        {"1s 2s step-wall eu +1h", "1000 2000 step-wall eu 3600000"},
+        {"1s 2s step-wall eu +250", "1000 2000 step-wall eu 250"},
         {"1s 2s step-wall eu 40d", "1000 2000 step-wall eu 3456000000"},
         {"1s 2s step-wall eu -40d", "1000 2000 step-wall eu -3456000000"},
         {"1s 2s drift eu -200ppm", "1000 2000 drift eu -200"},
