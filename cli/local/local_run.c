@@ -125,7 +125,9 @@ static void signal_nodes(const struct hr_local *local, int number)
 static void note_end(struct hr_local *local, const char *name, int status)
 {
     struct hr_problem problem;
-    bool has_exited = WIFEXITED(status), is_clean = has_exited && WEXITSTATUS(status) == 0;
+    const bool has_exited = WIFEXITED(status);
+    /* A node that is still starting has no handler for SIGTERM yet. */
+    const bool is_clean = has_exited ? WEXITSTATUS(status) == 0 : WTERMSIG(status) == SIGTERM;
     if (local->is_stopping && is_clean) {
         return;
     }

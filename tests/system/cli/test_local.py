@@ -1,5 +1,6 @@
 """`headroom local`: a whole cluster of real nodes on loopback, from start to stop."""
 import contextlib
+import glob
 import json
 import os
 import pty
@@ -68,6 +69,16 @@ class Local(cli.Case):
         self.assertEqual(cluster.end(signal.SIGINT), (0, ""))
         self.assertFalse(os.path.exists(cluster.data))
         self.assertFalse(any(is_running(node["pid"]) for node in cluster.nodes))
+
+    def test_a_stop_during_the_start_is_clean(self):
+        with subprocess.Popen([cli.HEADROOM, "local", "--regions", "eu,us", "--nodes", "3"], stdout=subprocess.DEVNULL,
+                              stderr=subprocess.PIPE, env={**os.environ, "TMPDIR": self.folder}) as process:
+            while process.poll() is None and not glob.glob(os.path.join(self.folder, "*", "eu-1.log")):
+                pass  # no pause: the other nodes are started within milliseconds
+            process.send_signal(signal.SIGINT)
+            _, errors = process.communicate(timeout=WAIT_S)
+        self.assertEqual((process.returncode, errors.decode()), (0, ""))
+        self.assertEqual(glob.glob(os.path.join(self.folder, "*", "eu-1.log")), [])
 
     def test_addresses_differ_and_tell_the_region(self):
         cluster = Cluster(self, "--regions", "eu,us", "--nodes", "2")
