@@ -749,3 +749,15 @@ sim --seed 1 --regions 3 --nodes 2 --lasts 50s --keys 100 --limits chaos/defects
     --schedule chaos/defects/slow-link.txt
 sim --seed 1 --regions 2 --nodes 2 --lasts 50s --keys 200 --workload moving --limits chaos/defects/moving.yaml \
     --schedule chaos/defects/moving.txt
+
+# A failover during a move was not counted as one, so nothing explained the preallocated unit that it charged.
+cat >"$folder/schedule" <<END
+16502 7112 stop eu-2
+16502 1868 crash eu on handover 2 sender
+23614 1970 pause eu on handover 7 receiver
+END
+"$chaos" sim --seed 20137 --regions 1 --nodes 3 --lasts 50s --rps 50 --keys 1000 --flush 100ms --workers 2 --route 0 \
+    --clocks right --start 2026-01-10T12:00:00Z --quotas --faults transfers --schedule "$folder/schedule"
+printf '%s\n' "24362 3619 stop eu-1" "27981 2476 swizzle eu on handover 7 receiver" >"$folder/schedule"
+"$chaos" sim --seed 7079 --regions 1 --nodes 3 --lasts 90s --rps 100 --keys 1000 --flush 10ms --workers 2 --route 50 \
+    --clocks right --start 2026-01-10T12:00:00Z --quotas --faults transfers --schedule "$folder/schedule"

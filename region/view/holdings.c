@@ -32,10 +32,11 @@ void hr_holdings_take_over(struct hr_holdings *holdings, uint32_t p, hr_ns now)
 
 /* Only the new holder records a failover. A source that sends its copy cannot know whether that is needed. If this node
  * was to get the partition, the failed holder is the one from before the move. */
-static void open_failover(const struct hr_holdings *holdings, uint32_t p)
+static void open_failover(struct hr_holdings *holdings, uint32_t p)
 {
     const struct hr_view *view = holdings->view;
     if (view->map.cluster_id != 0) { /* it is not the first map */
+        holdings->inherited++;
         hr_estimates_open_failover(hr_limiter_estimates(hr_holdings_limiter(holdings, p)), p,
                                    hr_holdings_epoch(holdings, p, view->map.assignments[p].owner == view->self));
     }
@@ -111,7 +112,6 @@ void hr_holdings_adopt(struct hr_holdings *holdings, const struct hr_partition_m
         hr_assert(id_of(next, next->assignments[p].owner) == holdings->view->self_id);
         hr_holdings_take_over(holdings, p, now);
         open_failover(holdings, p);
-        holdings->inherited += cluster_id != 0;
     }
     const struct hr_assignment *old = &holdings->view->map.assignments[p], *assignment = &next->assignments[p];
     if (!hr_assignment_is_moving(assignment) || assignment->epoch != old->epoch) {

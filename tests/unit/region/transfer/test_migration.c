@@ -272,6 +272,37 @@ static void a_bucket_refills_while_its_hand_over_is_held_up(void **state)
     }
 }
 
+static struct hr_ownership_counts counts_of(const struct sim *sim, uint32_t node)
+{
+    return hr_ownership_counts(sim->nodes[node].ownership, sim->nodes[node].fixture.now.steady);
+}
+
+/* Node 0 crashes when it has begun to hand partitions to a new node. */
+static void a_failover_during_a_move_is_counted(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        struct sim *sim = region_new(seed, 4);
+        for (uint32_t i = 0; i < 3; i++) {
+            region_start(sim, i);
+        }
+        assert_true(region_settle(sim, SECONDS(20)));
+        const struct hr_ownership_counts before = counts_of(sim, 0);
+        region_start(sim, 3);
+        for (hr_ns end = sim->now + SECONDS(20); counts_of(sim, 0).given == before.given;) {
+            assert_true(sim->now < end);
+            region_run(sim, SIM_STEP_NS);
+        }
+        const uint32_t lost = counts_of(sim, 0).held;
+        region_crash(sim, 0);
+        region_run(sim, SECONDS(5));
+        assert_true(region_settle(sim, SECONDS(20)));
+        assert_in_range(counts_of(sim, 1).inherited + counts_of(sim, 2).inherited + counts_of(sim, 3).inherited, lost,
+                        before.held);
+        region_free(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -282,6 +313,7 @@ int main(void)
         cmocka_unit_test(changes_are_replicated_while_the_full_copy_waits),
         cmocka_unit_test(a_leave_right_after_a_restart_keeps_the_majority),
         cmocka_unit_test(a_bucket_refills_while_its_hand_over_is_held_up),
+        cmocka_unit_test(a_failover_during_a_move_is_counted),
     };
     choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);
