@@ -761,3 +761,8 @@ END
 printf '%s\n' "24362 3619 stop eu-1" "27981 2476 swizzle eu on handover 7 receiver" >"$folder/schedule"
 "$chaos" sim --seed 7079 --regions 1 --nodes 3 --lasts 90s --rps 100 --keys 1000 --flush 10ms --workers 2 --route 50 \
     --clocks right --start 2026-01-10T12:00:00Z --quotas --faults transfers --schedule "$folder/schedule"
+
+# One check was retried while it waited for a paused standby. Its aborted holds made its quota look busy at the crash.
+printf '%s\n' "4751 299 pause eu-1" "5299 24701 crash eu" >"$folder/schedule"
+"$chaos" sim --seed 20217 --regions 1 --nodes 4 --lasts 40s --rps 300 --keys 1000 --flush 100ms --workers 3 --route 0 \
+    --clocks wrong --limits chaos/defects/reserved.yaml --faults starve,crash --ids --schedule "$folder/schedule"

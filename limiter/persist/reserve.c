@@ -61,12 +61,19 @@ static void request_raise(struct hr_reserve_pool *pool, uint32_t index)
     pool->wanted_tail = index;
 }
 
+/* Discards all units, including those in flight. */
+static void discard_units(struct hr_reserve *reserve)
+{
+    reserve->is_void |= reserve->asked > 0;
+    reserve->is_covered = false;
+    reserve->left = 0;
+}
+
 void hr_reserve_set_period(struct hr_reserve_pool *pool, uint32_t index, int64_t period)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
     if (!reserve->is_copy) {
-        reserve->is_void |= reserve->asked > 0;
-        reserve->left = 0;
+        discard_units(reserve);
         reserve->period = period;
         reserve->may_owe = false;
     }
@@ -133,8 +140,7 @@ void hr_reserve_void(struct hr_reserve_pool *pool, uint32_t index)
         reserve->period = HR_RESERVE_NO_PERIOD; /* the counter may have another calendar now */
         return;
     }
-    reserve->is_void |= reserve->asked > 0;
-    reserve->left = 0;
+    discard_units(reserve);
     pool->is_urgent = true; /* urgent: the stored record is not an upper bound */
     request_raise(pool, index);
 }
@@ -142,7 +148,7 @@ void hr_reserve_void(struct hr_reserve_pool *pool, uint32_t index)
 void hr_reserve_copy(struct hr_reserve_pool *pool, uint32_t index, struct hr_reserved reserved)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
-    reserve->is_void |= reserve->asked > 0;
+    discard_units(reserve);
     reserve->is_wanted = false;
     reserve->is_copy = true;
     reserve->left = reserved.units;
@@ -207,6 +213,22 @@ static uint64_t busy_chunk(uint64_t capacity)
     return capacity / HR_RESERVE_CHUNKS_PER_CAPACITY + 1;
 }
 
+/* The most units to reserve: for the chunk and the waiting requests together. */
+static uint64_t units_max(const struct hr_reserve *reserve, uint64_t capacity)
+{
+    return hr_max(busy_chunk(capacity), idle_chunk(reserve, capacity) + reserve->cost);
+}
+
+void hr_reserve_give_back(struct hr_reserve_pool *pool, uint32_t index, uint64_t units, uint64_t capacity)
+{
+    struct hr_reserve *reserve = &pool->reserves[index];
+    const uint64_t most = units_max(reserve, capacity), reserved = hr_reserve_bound(pool, index);
+    if (reserve->is_covered && reserved < most) {
+        hr_assert(!reserve->is_copy);
+        reserve->left += hr_min(units, most - reserved);
+    }
+}
+
 /* Adapts the chunk size to the spending rate, within its bounds. */
 static uint64_t next_chunk(const struct hr_reserve *reserve, uint64_t capacity, hr_ns now)
 {
@@ -243,8 +265,7 @@ uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t
     if (reserve->awaited > 0) { /* the largest request may have asked in an earlier round */
         reserve->awaited = hr_max(reserve->awaited, reserve->cost);
     }
-    uint64_t most = hr_max(busy_chunk(capacity), idle_chunk(reserve, capacity) + reserve->cost);
-    uint64_t wanted = hr_min(reserve->chunk + reserve->awaited, most);
+    uint64_t wanted = hr_min(reserve->chunk + reserve->awaited, units_max(reserve, capacity));
     reserve->asked = wanted > reserve->left ? wanted - reserve->left : 1;
     reserve->raised_at = now;
     reserve->ran_dry = false;
@@ -261,7 +282,10 @@ static void finish_raise(struct hr_reserve_pool *pool, uint32_t index, bool is_s
 {
     struct hr_reserve *reserve = &pool->reserves[index];
     const bool was_requested = reserve->is_wanted || hr_defect(RAISE_REPEATS), was_voided = reserve->is_void;
-    reserve->left += is_stored && !reserve->is_void ? reserve->asked : 0;
+    if (is_stored && !reserve->is_void) {
+        reserve->left += reserve->asked;
+        reserve->is_covered = true;
+    }
     if (is_stored) {
         reserve->raised_at = now;
     }

@@ -59,11 +59,12 @@ struct hr_reserve {
     bool is_wanted;   /* a raise is needed */
     bool ran_dry;     /* since the last raise started, a request found no units although a raise was under way */
     bool is_queued;
-    bool is_void;   /* discard the units of the raise in flight */
-    bool is_copy;   /* the owner may spend `left` without replicating it, so it is charged on takeover */
-    bool may_owe;   /* the units may be spent beyond the limit */
-    uint8_t round;  /* the pool's `round` when `awaited` last grew */
-    uint8_t used_s; /* the steady second in which units were last spent or stored; it wraps */
+    bool is_void;    /* discard the units of the raise in flight */
+    bool is_copy;    /* the owner may spend `left` without replicating it, so it is charged on takeover */
+    bool may_owe;    /* the units may be spent beyond the limit */
+    bool is_covered; /* a raise is stored, and its record is still an upper bound of the spending */
+    uint8_t round;   /* the pool's `round` when `awaited` last grew */
+    uint8_t used_s;  /* the steady second in which units were last spent or stored; it wraps */
     uint16_t account;
     uint16_t owed_s; /* the steady second in which a request last needed `may_owe`; it wraps */
     uint32_t next;   /* link in the wanted queue, the in-flight list or the free list */
@@ -131,6 +132,11 @@ bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t co
 /* Spends cost, and requests a raise if few units are left. The cost may be uncovered only if the limit's durability has
  * changed since the units were reserved; the reserve is then voided. */
 void hr_reserve_take(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost, hr_ns now);
+
+/* Takes back the units of a quota's hold that was undone in the reserve's period, so that a request which is retried
+ * while it waits for another counter does not look like traffic. Every record covers them, as spent or as reserved.
+ * That is not so for a rate, whose spent units expire. `capacity` is the limit's. */
+void hr_reserve_give_back(struct hr_reserve_pool *pool, uint32_t index, uint64_t units, uint64_t capacity);
 
 /* Discards all units, including those in flight, because the stored record is not an upper bound any more. Requests a
  * raise, which writes a new record. */

@@ -180,6 +180,17 @@ static void note_shortfall(struct hr_limiter *limiter, const struct hr_cell *cel
     }
 }
 
+/* Call before a quota's hold is undone. */
+static void return_to_reserve(struct hr_limiter *limiter, const struct hr_cell *cell, const struct hr_rule *rule,
+                              const struct hr_taken *taken)
+{
+    const struct hr_quota *quota = &cell->state.quota;
+    if (cell->reserve != 0 && quota->period == taken->mark &&
+        limiter->reserves.reserves[cell->reserve].period == taken->mark) {
+        hr_reserve_give_back(&limiter->reserves, cell->reserve, hr_min(taken->cost, quota->used), rule->capacity);
+    }
+}
+
 struct hr_cell *hr_regional_undo(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_context *context,
                                  struct hr_u128 *ret_moved)
 {
@@ -195,6 +206,8 @@ struct hr_cell *hr_regional_undo(struct hr_limiter *limiter, const struct hr_tak
     }
     if (hr_algorithm_is_bucket(version->rule.algorithm)) {
         *ret_moved = hr_bucket_owed(&version->rule, taken, context->now.steady);
+    } else if (hr_algorithm_has_calendar(version->rule.algorithm)) {
+        return_to_reserve(limiter, cell, &version->rule, taken);
     }
     if (!hr_algorithm(version->rule.algorithm)->undo(&cell->state, &version->rule, taken, context)) {
         return NULL;

@@ -283,6 +283,10 @@ static void no_schedule_spends_beyond_the_stored_record(void **state)
                 hr_reserve_take(&rig.pool, rig.index, cost, now);
                 spent += cost;
             }
+            if (spent >= cost && hr_rng_chance(&rng, 1, 4)) { /* a hold is aborted */
+                hr_reserve_give_back(&rig.pool, rig.index, cost, CAPACITY);
+                spent -= cost;
+            }
             if (in_flight && hr_rng_chance(&rng, 1, 3)) {
                 bool is_stored = hr_rng_chance(&rng, 3, 4);
                 if (is_stored) {
@@ -389,6 +393,32 @@ static void a_first_debt_waits_for_one_more_raise(void **state)
     assert_true(hr_reserve_covers(&rig.pool, rig.index, 5, 0));
 }
 
+static void units_come_back_only_under_a_valid_record_and_up_to_an_eighth(void **state)
+{
+    (void)state;
+    struct rig rig;
+    open_rig(&rig);
+    assert_false(hr_reserve_covers(&rig.pool, rig.index, 5, 0));
+    hr_reserve_give_back(&rig.pool, rig.index, 5, 1000);
+    assert_int_equal(rig.reserves[rig.index].left, 0);
+
+    assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
+    assert_int_equal(hr_reserve_raise(&rig.pool, rig.index, 1000, 10 * HR_NS_PER_S), 15);
+    hr_reserve_finish_raises(&rig.pool, true, 10 * HR_NS_PER_S);
+    hr_reserve_give_back(&rig.pool, rig.index, 5, 1000);
+    assert_int_equal(rig.reserves[rig.index].left, 20);
+    hr_reserve_give_back(&rig.pool, rig.index, 500, 1000);
+    assert_int_equal(rig.reserves[rig.index].left, 1000 / 8 + 1);
+
+    hr_reserve_void(&rig.pool, rig.index);
+    hr_reserve_give_back(&rig.pool, rig.index, 5, 1000);
+    assert_int_equal(rig.reserves[rig.index].left, 0);
+
+    hr_reserve_copy(&rig.pool, rig.index, (struct hr_reserved){.units = 3});
+    hr_reserve_give_back(&rig.pool, rig.index, 5, 1000);
+    assert_int_equal(rig.reserves[rig.index].left, 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -409,6 +439,7 @@ int main(void)
         cmocka_unit_test(no_schedule_keeps_more_than_a_chunk_ahead),
         cmocka_unit_test(a_rare_request_has_the_store_written_to_once_in_many),
         cmocka_unit_test(a_first_debt_waits_for_one_more_raise),
+        cmocka_unit_test(units_come_back_only_under_a_valid_record_and_up_to_an_eighth),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "limiter/decide/part.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/save.h"
 #include "tests/lib/arrivals.h"
@@ -489,6 +490,59 @@ static void a_clock_far_from_the_common_one_moves_no_quota(void **state)
     fixture_close(&fixture);
 }
 
+/* Holds one unit, and stores the raises that this needs. *record is the last one that was stored. */
+static struct hr_taken hold_unit(struct fixture *fixture, struct hr_counter counter, struct hr_counter_snapshot *record)
+{
+    struct fixture_request request;
+    struct hr_taken taken;
+    uint32_t count = 0;
+    fixture_request("user=a", 1, &request);
+    for (uint32_t tries = 0; count == 0; tries++) {
+        assert_true(tries < 2);
+        const enum hr_err err =
+            hr_limiter_take_part(fixture->limiter, &request.request, (struct hr_counters){&counter, 1}, fixture->now,
+                                 &fixture->decision, &taken, &count);
+        assert_true(err == HR_OK || err == HR_E_PENDING);
+        if (hr_limiter_next_raise(fixture->limiter, fixture->now, record)) {
+            hr_reserve_finish_raises(&fixture->limiter->reserves, true, fixture->now.steady);
+        }
+    }
+    return taken;
+}
+
+/* One check is aborted and retried every 3 ms, as while another of its counters waits for a store. */
+static void a_check_that_is_retried_does_not_make_its_quota_busy(void **state)
+{
+    (void)state;
+    static const uint64_t quotas[] = {80, 200, 5000};
+    for (size_t i = 0; i < COUNT(quotas); i++) {
+        const struct fixture_limit limit = {
+            .name = "l", .key = "user", .rule = any_rule(HR_QUOTA, quotas[i]), .durability = HR_RESERVED};
+        struct fixture owner, restarted;
+        struct fixture_request request;
+        struct hr_touches touches;
+        struct hr_counter_snapshot record;
+        open_saving(&owner, 256);
+        fixture_load(&owner, &limit, 1);
+        fixture_request("user=a", 1, &request);
+        assert_int_equal(hr_limiter_touches(owner.limiter, &request.request, &touches), HR_OK);
+        const struct hr_counter counter = hr_touch_counter(&touches.at[0]);
+        for (int tries = 0; tries < 300; tries++) {
+            const struct hr_taken taken = hold_unit(&owner, counter, &record);
+            fixture_pass(&owner, MS(3));
+            (void)hr_limiter_give_back(owner.limiter, &taken, owner.now);
+        }
+        (void)hold_unit(&owner, counter, &record);
+
+        open_saving(&restarted, 256);
+        fixture_load(&restarted, &limit, 1);
+        assert_int_equal(receive_counter(restarted.limiter, HR_FROM_STORE, &record, 0, owner.now), HR_OK);
+        assert_in_range(quotas[i] - fixture_remaining(&restarted, "user=a", "l"), 1, 1 + quotas[i] / 100);
+        fixture_close(&owner);
+        fixture_close(&restarted);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -505,6 +559,7 @@ int main(void)
         cmocka_unit_test(reserved_units_never_leave_a_counter_owing_more_than_it_holds),
         cmocka_unit_test(what_is_put_back_by_a_clock_that_is_ahead_stays_in_its_period),
         cmocka_unit_test(a_clock_far_from_the_common_one_moves_no_quota),
+        cmocka_unit_test(a_check_that_is_retried_does_not_make_its_quota_busy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
