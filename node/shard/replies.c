@@ -7,6 +7,7 @@
 #include "base/defect.h"
 #include "base/le.h"
 #include "base/minmax.h"
+#include "rpc/api/compact.h"
 
 #define CHUNK_BYTES 60U
 
@@ -37,6 +38,7 @@ void hr_replies_init(struct hr_replies *replies, const struct hr_replies_sizes *
         .sizes = *sizes,
         .bucket_count = 1,
         .by_age = empty_list,
+        .denials = empty_list,
         .unsaved = HR_SLOT_NONE,
         .unconfirmed = HR_SLOT_NONE,
         .free = HR_SLOT_NONE,
@@ -211,6 +213,11 @@ static void forget(struct hr_replies *replies, uint32_t slot)
     list_remove(replies, &replies->by_age, HR_REPLY_BY_AGE, slot);
     list_remove(replies, wheel_at(replies, tick_of(known->expires_at)), HR_REPLY_BY_EXPIRY, slot);
     unfile(replies, slot);
+    if (known->is_denial) {
+        list_remove(replies, &replies->denials, HR_REPLY_BY_DENIAL_AGE, slot);
+        replies->denial_count--;
+        replies->denial_bytes -= known->bytes;
+    }
     replies->known_count--;
     replies->known_bytes -= known->bytes;
     free_answer(replies, known->chunk);
@@ -238,10 +245,13 @@ void hr_replies_expire(struct hr_replies *replies, hr_ns now)
 
 static void evict_oldest(struct hr_replies *replies, hr_ns now)
 {
-    const struct hr_reply_slot *oldest = &replies->slots[replies->by_age.first];
+    const bool is_flooded =
+        replies->denial_count > replies->sizes.count_max / 2 || replies->denial_bytes > replies->sizes.bytes_max / 2;
+    const uint32_t slot = is_flooded ? replies->denials.first : replies->by_age.first;
+    const struct hr_reply_slot *oldest = &replies->slots[slot];
     replies->evicted_count += oldest->expires_at > now;
-    replies->evicted_before = oldest->expires_at - oldest->ttl_ms * HR_NS_PER_MS;
-    forget(replies, replies->by_age.first);
+    replies->evicted_before = hr_max(replies->evicted_before, oldest->expires_at - oldest->ttl_ms * HR_NS_PER_MS);
+    forget(replies, slot);
 }
 
 /* False: every slot has a pending id. */
@@ -342,6 +352,12 @@ void hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, uint16_t 
     entry->bytes = (uint32_t)answer.bytes;
     list_append(replies, &replies->by_age, HR_REPLY_BY_AGE, slot);
     list_append(replies, wheel_at(replies, tick_of(entry->expires_at)), HR_REPLY_BY_EXPIRY, slot);
+    entry->is_denial = hr_is_denial(answer);
+    if (entry->is_denial) {
+        list_append(replies, &replies->denials, HR_REPLY_BY_DENIAL_AGE, slot);
+        replies->denial_count++;
+        replies->denial_bytes += answer.bytes;
+    }
     if (replies->unsaved == HR_SLOT_NONE) {
         replies->unsaved = slot;
     }

@@ -7,8 +7,10 @@
  *   hr_replies_finish  stores the answer for a claimed id, until its ttl has passed
  *   hr_replies_abandon drops a claim: nothing was consumed, and a retry counts as new
  *
- * When the pool is full, the oldest answers are evicted: their requests are the least likely to be retried. A claim
- * lasts until it is finished or abandoned.
+ * When the pool is full, the oldest answers are evicted: their requests are the least likely to be retried. But while
+ * denials take more than half of its slots or bytes, the oldest denial is. Otherwise a flood of denied checks would
+ * evict the admissions of other customers, whose retries would be charged again. A claim lasts until it is finished or
+ * abandoned.
  *
  * Each answer has its own ttl. Answers are stored in chained chunks and expire by a timer wheel, so a long-lived one
  * never pins the memory of short-lived ones.
@@ -50,8 +52,14 @@ enum hr_reply_state {
     HR_REPLY_KNOWN,
 };
 
-/* The doubly linked lists that a known answer is in. */
-enum hr_reply_order { HR_REPLY_BY_AGE, HR_REPLY_BY_EXPIRY, HR_REPLY_BY_PARTITION, HR_REPLY_ORDERS };
+/* The doubly linked lists that a known answer is in. The last is only for denials. */
+enum hr_reply_order {
+    HR_REPLY_BY_AGE,
+    HR_REPLY_BY_EXPIRY,
+    HR_REPLY_BY_PARTITION,
+    HR_REPLY_BY_DENIAL_AGE,
+    HR_REPLY_ORDERS
+};
 
 struct hr_reply_link {
     uint32_t previous, next; /* slots; HR_SLOT_NONE: none */
@@ -71,7 +79,7 @@ struct hr_reply_slot {
     uint32_t next_in_bucket;
     uint32_t partition; /* the partition that it moves with, or HR_REPLY_UNFILED */
     uint16_t ttl_ms;
-    bool is_pending;
+    bool is_pending, is_denial;
 };
 
 #define HR_REPLY_UNFILED UINT32_MAX
@@ -83,7 +91,7 @@ struct hr_replies {
     uint32_t bucket_count, bucket_mask; /* the mask is one less than a power of two, and covers all buckets */
     struct hr_reply_chunk *chunks;
     char *answer; /* contiguous copy of the answer last read */
-    struct hr_reply_list by_age;
+    struct hr_reply_list by_age, denials;
     struct hr_reply_list *by_partition; /* HR_PARTITIONS lists */
     struct hr_reply_list *wheel;        /* lists by expiry tick */
     int64_t tick;                       /* the last tick processed */
@@ -93,10 +101,10 @@ struct hr_replies {
     uint32_t unsaved;     /* the oldest answer not yet put into a batch; HR_SLOT_NONE: none */
     uint32_t unconfirmed; /* the oldest answer that the store has not confirmed */
     bool has_met_claim;   /* a retry has found its id pending since hr_shard_finish_and_wake cleared this */
-    uint32_t pending_count, known_count;
-    uint64_t known_bytes;
+    uint32_t pending_count, known_count, denial_count;
+    uint64_t known_bytes, denial_bytes;
     uint64_t evicted_count; /* answers dropped before their ttl had passed */
-    hr_ns evicted_before;   /* all answers that were finished before this time are gone */
+    hr_ns evicted_before;   /* when the latest of them was finished; the store need keep no earlier one */
 };
 
 /* Released clients know no detail codes: they look for "too many request ids" and "to remember". */

@@ -105,3 +105,10 @@ bool hr_is_admission(struct hr_span result)
     return result.bytes >= sizeof(allowed) && (memcmp(result.at + 1, allowed, sizeof(allowed) - 1) == 0 ||
                                                memcmp(result.at + 1, charged, sizeof(charged) - 1) == 0);
 }
+
+bool hr_is_denial(struct hr_span result)
+{
+    static const char denied[] = "\xa7"
+                                 "allowed\xc2";
+    return result.bytes >= sizeof(denied) && memcmp(result.at + 1, denied, sizeof(denied) - 1) == 0;
+}

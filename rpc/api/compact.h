@@ -35,6 +35,9 @@ static inline bool hr_compact_is_allowed(struct hr_span compact)
 /* True if a result, compact or not, admits a check or books a charge. */
 bool hr_is_admission(struct hr_span result);
 
+/* True if the bytes, which may be any, begin like a denial that is not compact. */
+bool hr_is_denial(struct hr_span result);
+
 /* Packs what hr_pack_decision would have. False, with nothing packed: it is malformed. */
 HR_MUST bool hr_compact_expand(struct hr_span compact, struct hr_packer *packer);
 

@@ -265,11 +265,62 @@ static void fifty_thousand_a_second_at_two_seconds_fit_the_default_pool(void **s
     free(opened.memory);
 }
 
+static const struct hr_span admission = {"\x81\xa7"
+                                         "allowed\xc3",
+                                         10};
+static const struct hr_span denial = {"\x81\xa7"
+                                      "allowed\xc2",
+                                      10};
+
+/* The ids from `first` until before `end` get this answer. */
+static void answer_all(struct opened *opened, uint64_t first, uint64_t end, struct hr_span answer)
+{
+    for (uint64_t i = first; i < end; i++) {
+        enum hr_reply_state found;
+        struct hr_span reply;
+        assert_int_equal(hr_replies_begin(&opened->replies, id_of(i), START + (hr_ns)i, &found, &reply), HR_OK);
+        assert_int_equal(found, HR_REPLY_NEW);
+        hr_replies_finish(&opened->replies, id_of(i), HR_ID_TTL_MS_MAX, answer, START + (hr_ns)i);
+    }
+}
+
+static uint64_t count_known(struct opened *opened, uint64_t first, uint64_t end)
+{
+    uint64_t count = 0;
+    for (uint64_t i = first; i < end; i++) {
+        struct hr_span reply;
+        count += hr_replies_find(&opened->replies, id_of(i), START + HR_NS_PER_S, &reply) == HR_OK;
+    }
+    return count;
+}
+
+/* The pool has room for 7,000 answers: by its slots, and then by its bytes. */
+static void a_flood_of_denials_leaves_half_of_the_pool_to_admissions(void **state)
+{
+    (void)state;
+    for (int is_by_bytes = 0; is_by_bytes <= 1; is_by_bytes++) {
+        struct opened opened;
+        open_replies(&opened, is_by_bytes ? 100000 : 7000, is_by_bytes ? 70000 : 1000000);
+        answer_all(&opened, 0, 7000, admission);
+        answer_all(&opened, 7000, 30000, denial);
+        assert_int_equal(count_known(&opened, 3501, 7000), 3499);
+        assert_int_equal(count_known(&opened, 26499, 30000), 3501);
+        assert_int_equal(opened.replies.evicted_before, START + 26498); /* the store does not grow with the flood */
+
+        answer_all(&opened, 30000, 37000, admission);
+        assert_int_equal(count_known(&opened, 30000, 37000), 7000);
+        answer_all(&opened, 37000, 37010, denial);
+        assert_int_equal(count_known(&opened, 37000, 37010), 10);
+        free(opened.memory);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(replies_agree_with_a_naive_model),
         cmocka_unit_test(a_shorter_ttl_is_exact),
+        cmocka_unit_test(a_flood_of_denials_leaves_half_of_the_pool_to_admissions),
         cmocka_unit_test(fifty_thousand_a_second_at_two_seconds_fit_the_default_pool),
         cmocka_unit_test(an_answer_is_known_for_sixty_seconds_from_its_end),
         cmocka_unit_test(only_the_memory_of_the_most_ids_at_one_time_is_touched),
