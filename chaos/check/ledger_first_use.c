@@ -7,9 +7,9 @@
  * and then narrows them.
  *
  * A failover must keep the end of a window that was safe before the outage and outlasts it. Any other window may be
- * opened again, so its units count as new. What the fallback admitted may open a window as of that time, also if it
- * arrives after its own window has ended. If the node had a copy, that window ends with the copy's, which is late by
- * the copy's transit (docs/internals/bounds.md). */
+ * opened again, so its units count as new. If the failover undoes a reset, the window that it closed is back. What the
+ * fallback admitted may open a window as of that time, also if it arrives after its own window has ended. If the node
+ * had a copy, that window ends with the copy's, which is late by the copy's transit (docs/internals/bounds.md). */
 #include <inttypes.h>
 
 #include "base/minmax.h"
@@ -34,6 +34,17 @@ static hr_ns period_of(const struct hr_ledger_entry *entry)
 static hr_ns lag_of(const struct hr_ledger_entry *entry)
 {
     return entry->domain->moving_since != 0 ? HR_LEDGER_TRANSIT_NS : 0;
+}
+
+/* True if what happened at the true time `at` is on both disks by the time `by`. */
+static bool is_safe_by(const struct hr_ledger *ledger, hr_ns at, hr_ns by)
+{
+    return at + SAFE_NS + 2 * ledger->config.flush_interval_ns < by;
+}
+
+static bool has_unsafe_credit(const struct hr_ledger *ledger, const struct hr_first_use *window, hr_ns by)
+{
+    return window->credited_at != 0 && !is_safe_by(ledger, window->credited_at, by);
 }
 
 /* --- calls that may open a window --- */
@@ -79,6 +90,12 @@ void hr_first_use_note_end(const struct hr_ledger_entry *entry, bool may_be_char
 void hr_first_use_note_credit(const struct hr_ledger_entry *entry)
 {
     struct hr_first_use *window = &entry->account->window;
+    const struct hr_outage *outage = &entry->domain->outage;
+    if (!has_unsafe_credit(entry->ledger, window,
+                           outage->trouble == HR_LEDGER_CALM ? entry->query->sent : outage->began_at)) {
+        window->closed_early = window->early;
+    }
+    window->credited_at = entry->query->sent;
     window->open_until = hr_min(window->open_until, entry->times.least_early);
 }
 
@@ -190,7 +207,7 @@ void hr_first_use_follow(const struct hr_ledger *ledger, const struct hr_outage 
     const struct hr_ledger_limit *limit = &ledger->limits[account->limit];
     const struct hr_ledger_times times = hr_ledger_times(ledger, limit, at, at);
     struct hr_first_use *window = &account->window;
-    bool is_safe = window->opened_by + SAFE_NS + 2 * ledger->config.flush_interval_ns < outage->began_at;
+    bool is_safe = is_safe_by(ledger, window->opened_by, outage->began_at);
     bool may_be_delayed = outage->was_restored || (outage->has_moved && outage->trouble == HR_LEDGER_DELAYS);
     bool may_be_lost = outage->was_uncopied || hr_outage_forgets(outage, limit) ||
                        (outage->has_failed_over && !(is_safe && times.least_late < window->open_until));
@@ -200,6 +217,9 @@ void hr_first_use_follow(const struct hr_ledger *ledger, const struct hr_outage 
         window->is_renewed = true;
         window->open_until = 0;
         window->late = times.most_late + (hr_ns)limit->rule.period_ns;
+    }
+    if (outage->has_failed_over && has_unsafe_credit(ledger, window, outage->began_at)) {
+        window->early = hr_min(window->early, window->closed_early);
     }
     if (hr_outage_may_shift(ledger, outage, limit) ||
         (may_be_delayed && !(is_safe && times.least_late < window->early))) {

@@ -65,6 +65,8 @@ struct hr_first_use {
     hr_ns next_from;              /* if has_next: when a call can first have opened another */
     hr_ns busy_since;             /* calls have followed each other without a gap since then */
     hr_ns opened_by, answered_at; /* true times; the latter of the last call */
+    hr_ns credited_at;            /* the true time of the last refund or reset; 0: there was none */
+    hr_ns closed_early;           /* no window that was closed by a credit which may yet be undone ends before this */
     hr_ns journal_early,
         journal_late;        /* the ends of windows that late charges can open; both on the clock of `least` */
     bool is_journal_delayed; /* one of those charges may have been held up */

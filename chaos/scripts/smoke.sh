@@ -766,3 +766,8 @@ printf '%s\n' "24362 3619 stop eu-1" "27981 2476 swizzle eu on handover 7 receiv
 printf '%s\n' "4751 299 pause eu-1" "5299 24701 crash eu" >"$folder/schedule"
 "$chaos" sim --seed 20217 --regions 1 --nodes 4 --lasts 40s --rps 300 --keys 1000 --flush 100ms --workers 3 --route 0 \
     --clocks wrong --limits chaos/defects/reserved.yaml --faults starve,crash --ids --schedule "$folder/schedule"
+
+# No disk takes a reset, and all nodes restart. The first-use window that it had closed is back, with its earlier end.
+printf '%s\n' "21213 17907 disk-fail eu" "32790 14862 reboot eu 2729" >"$folder/schedule"
+"$chaos" sim --seed 20348 --regions 1 --nodes 2 --lasts 90s --rps 300 --keys 10 --flush 100ms --workers 1 --route 0 \
+    --clocks right --layout single-owner --limits chaos/defects/first-use.yaml --schedule "$folder/schedule"

@@ -701,6 +701,36 @@ static void a_late_charge_may_open_a_window_as_of_its_admission(void **state)
     assert_int_equal(deny_for(fixture, 2, 46000), RIGHT);
 }
 
+/* Opens a window, and 20 s later resets the counter and opens another. */
+static struct fixture *start_second_window(void **state, enum hr_ledger_trouble trouble)
+{
+    struct fixture *fixture = start(state, FIRST_USE ", durability: periodic");
+    (void)call(fixture, 20, &allowed);
+    pass(fixture, 19, HR_LEDGER_CALM);
+    pass(fixture, 1, trouble);
+    adjust(fixture, HR_ADJUST_RESET, 1, &allowed);
+    (void)call(fixture, 20, &allowed);
+    assert_int_not_equal(deny_for(fixture, 1, 60000), WRONG);
+    return fixture;
+}
+
+static void a_failover_that_undoes_a_reset_brings_its_window_back(void **state)
+{
+    struct fixture *fixture = start_second_window(state, HR_LEDGER_LOSSES); /* the disks refuse writes */
+    suffer(fixture, crash);
+    assert_int_equal(deny_for(fixture, 1, 26000), WRONG);
+    assert_int_not_equal(deny_for(fixture, 1, 27000), WRONG);
+}
+
+static void a_failover_keeps_a_safe_reset(void **state)
+{
+    struct fixture *fixture = start_second_window(state, HR_LEDGER_CALM);
+    pass(fixture, 5, HR_LEDGER_CALM);
+    suffer(fixture, crash);
+    assert_int_equal(deny_for(fixture, 1, 22000), WRONG);
+    assert_int_equal(deny_for(fixture, 1, 42000), RIGHT);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, tear_down)
 
 int main(void)
@@ -740,6 +770,8 @@ int main(void)
         TEST(a_failover_keeps_the_end_of_a_safe_window),
         TEST(a_failover_may_open_a_new_window_again),
         TEST(a_late_charge_may_open_a_window_as_of_its_admission),
+        TEST(a_failover_that_undoes_a_reset_brings_its_window_back),
+        TEST(a_failover_keeps_a_safe_reset),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
