@@ -771,3 +771,9 @@ printf '%s\n' "4751 299 pause eu-1" "5299 24701 crash eu" >"$folder/schedule"
 printf '%s\n' "21213 17907 disk-fail eu" "32790 14862 reboot eu 2729" >"$folder/schedule"
 "$chaos" sim --seed 20348 --regions 1 --nodes 2 --lasts 90s --rps 300 --keys 10 --flush 100ms --workers 1 --route 0 \
     --clocks right --layout single-owner --limits chaos/defects/first-use.yaml --schedule "$folder/schedule"
+
+# A flood used more ids in 2 s than the simulator remembered, so it took a repeated answer for another admission.
+kinds=step-wall,disk-fail,starve,stop,disk-hang,cut,dead-flow-rpc,limits-missing
+kinds=$kinds,overload,pause,limits-lower,lose-majority,swizzle,dead-flow,overtake
+"$chaos" sim --workload mixed --seed 20420 --regions 1 --nodes 4 --workers 3 --rps 1000 --lasts 150s --ids \
+    --limits chaos/defects/hot-first.yaml --faults "$kinds" --layout single-owner --no-shrink

@@ -26,6 +26,8 @@
 /* Answers to requests with an id are kept for 60 s. Clients give up well before, so that no answer is ever in doubt. */
 #define GIVES_UP_NS (30 * HR_NS_PER_S)
 
+#define FIRST_ID_ROOM 131072U
+
 /* --- slots of requests --- */
 
 static bool grow_asks(struct hr_sim *sim)
@@ -154,7 +156,8 @@ enum hr_err hr_sim_clients_init(struct hr_sim *sim)
         .waits = sim->waits,
     };
     sim->answer = malloc(ANSWER_BYTES_MAX);
-    sim->ids = calloc(HR_SIM_IDS, sizeof(*sim->ids));
+    sim->id_room = FIRST_ID_ROOM;
+    sim->ids = calloc(sim->id_room, sizeof(*sim->ids));
     sim->central = hr_sim_central_new(sim);
     sim->policy = hr_policy_checker_new(
         &(struct hr_policy_checker_config){sim->universe, sim->checker, sim->node_count, remembers, sim});
@@ -349,11 +352,39 @@ static void count_on_timelines(struct hr_sim *sim, const struct hr_sim_query *as
     }
 }
 
+/* It belongs to an earlier id until this one has had an answer. */
+static struct hr_first_answer *first_answer_of(const struct hr_sim *sim, uint64_t id)
+{
+    return &sim->ids[id & (sim->id_room - 1)];
+}
+
+/* Doubles the table until the id displaces none that may still be retried. A flood uses 100,000 ids a second. */
+static void make_room_for_id(struct hr_sim *sim, uint64_t id)
+{
+    const struct hr_first_answer *other = first_answer_of(sim, id);
+    while (other->id != 0 && other->id != id && sim->at - other->used_at < GIVES_UP_NS) {
+        struct hr_first_answer *grown = calloc(2 * sim->id_room, sizeof(*grown));
+        if (grown == NULL) {
+            sim->err = HR_E_MEMORY;
+            return;
+        }
+        for (uint64_t i = 0; i < sim->id_room; i++) {
+            if (sim->ids[i].id != 0) {
+                grown[sim->ids[i].id & (2 * sim->id_room - 1)] = sim->ids[i];
+            }
+        }
+        free(sim->ids);
+        sim->ids = grown;
+        sim->id_room *= 2;
+        other = first_answer_of(sim, id);
+    }
+}
+
 /* True: it is the first answer again, and nothing was charged. A crash may have taken the answer of the last flush
  * interval, and what it charged with it. */
 static bool is_repeat(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_now now, struct hr_span result)
 {
-    struct hr_first_answer *first = &sim->ids[ask->id & (HR_SIM_IDS - 1)];
+    struct hr_first_answer *first = first_answer_of(sim, ask->id);
     uint64_t hash = hr_plain_hash(result.at, result.bytes, 0);
     bool is_known = first->id == ask->id && first->node == ask->node;
     bool is_kept = first->crashes == ask->crashes || first->hash == hash;
@@ -393,7 +424,7 @@ static bool is_known_otherwise(struct hr_first_answer *first, uint64_t hash)
 static bool is_repeat_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_span result,
                                  bool had_wrong_file)
 {
-    struct hr_first_answer *first = &sim->ids[ask->id & (HR_SIM_IDS - 1)];
+    struct hr_first_answer *first = first_answer_of(sim, ask->id);
     uint64_t hash = hr_plain_hash(result.at, result.bytes, 0);
     uint32_t region = sim->members[ask->node].region;
     if (first->id != ask->id) {
@@ -447,10 +478,11 @@ static struct hr_ledger_finding book_answer(struct hr_sim *sim, const struct hr_
 {
     struct hr_bounds_query query = hr_sim_query_of(sim, ask);
     if (ask->id != 0) {
-        struct hr_first_answer *first = &sim->ids[ask->id & (HR_SIM_IDS - 1)];
+        struct hr_first_answer *first = first_answer_of(sim, ask->id);
         query.was_admitted = first->was_admitted;
         query.was_degraded = first->degraded;
         first->was_admitted |= sim->told.allowed;
+        first->used_at = sim->at;
     }
     const struct hr_ledger_finding finding =
         hr_sim_ledger_note(sim, is_repeated ? HR_LOOSE_REPEATED : HR_LOOSE_DECIDED, &query);
@@ -557,7 +589,7 @@ static void judge_standalone(struct hr_sim *sim, const struct hr_sim_query *ask,
         finding.is_judged |= is_judged;
         check_policy(sim, ask);
         count_decision(sim, ask, finding);
-    } else if (sim->told.allowed && sim->ids[ask->id & (HR_SIM_IDS - 1)].crashes != ask->crashes) {
+    } else if (sim->told.allowed && first_answer_of(sim, ask->id)->crashes != ask->crashes) {
         hr_checker_doubt(sim->checker, &decided);
     }
     note_latency(sim, ask);
@@ -572,6 +604,9 @@ static void judge_decision(struct hr_sim *sim, const struct hr_sim_query *ask, s
     bool is_read = hr_unpack_decision(&unpacker, &sim->told) == HR_OK && unpacker.left.bytes == 0;
     hr_checker_note(sim->checker, HR_CHECK_ANSWERS, is_read, sim->at, "%s gave an answer that cannot be read",
                     sim->members[ask->node].name);
+    if (ask->id != 0) {
+        make_room_for_id(sim, ask->id);
+    }
     if (!is_read) {
         note_lost(sim, ask);
     } else if (sim->bounds != NULL) {

@@ -88,7 +88,8 @@ struct hr_sim_query {
 struct hr_first_answer {
     uint64_t id, crashes;
     uint32_t node;
-    hr_ns at; /* the node's steady time; in a cluster since the run began */
+    hr_ns at;      /* the node's steady time; in a cluster since the run began */
+    hr_ns used_at; /* since the run began: the last answer to its id */
     uint64_t hash;
     uint64_t others[HR_SIM_TRIES_MAX]; /* in a cluster that has forgotten it: hashes of those that it gave later */
     uint32_t other_count;
@@ -189,8 +190,6 @@ struct hr_sim_member {
 #define HR_SIM_AUDITED_QUIET_NS                                                          \
     (9 * HR_NS_PER_S) /* with an operator: loose caps have reported all before the audit \
                        */
-
-#define HR_SIM_IDS 131072 /* first answers that are remembered: a power of two */
 
 struct hr_sim_loose {
     struct hr_loose_checker *checker; /* NULL: no loose cap is shared between regions */
@@ -333,6 +332,7 @@ struct hr_sim {
     hr_ns signals_sent_at;
     struct hr_sim_overrides *overrides; /* heap; NULL: the run sets none */
     uint64_t last_id;
+    uint64_t id_room; /* the entries of `ids`: a power of two */
     struct hr_first_answer *ids;
     uint16_t *watch; /* of each shape, the timelines that it is on */
     hr_ns slot_ns;   /* of a timeline */
