@@ -777,3 +777,9 @@ kinds=step-wall,disk-fail,starve,stop,disk-hang,cut,dead-flow-rpc,limits-missing
 kinds=$kinds,overload,pause,limits-lower,lose-majority,swizzle,dead-flow,overtake
 "$chaos" sim --workload mixed --seed 20420 --regions 1 --nodes 4 --workers 3 --rps 1000 --lasts 150s --ids \
     --limits chaos/defects/hot-first.yaml --faults "$kinds" --layout single-owner --no-shrink
+
+# A region holds a step of its clocks, and is 0.2 ms behind. A call just after midnight counts in the old day.
+printf '%s\n' "6838 39736 step-wall us 2693704" "35921 14079 cut eu us" >"$folder/schedule"
+"$chaos" sim --seed 20222 --regions 3 --nodes 3 --lasts 60s --rps 100 --keys 200 --flush 100ms --workers 1 --route 0 \
+    --clocks right --start 2026-11-30T23:59:15Z --layout single-owner --loose --workload moving \
+    --faults whole-regions --schedule "$folder/schedule"

@@ -456,6 +456,7 @@ static void watch_clocks(struct hr_sim *sim)
     clocks.step_max = sim->steps.followed.max_ns;
     for (const struct hr_sim_member *member = sim->members; member < sim->members + sim->node_count; member++) {
         clocks.drift_ppm = hr_max(clocks.drift_ppm, (uint32_t)abs(member->clock.drift_ppm));
+        clocks.lag_ns = hr_max(clocks.lag_ns, hr_sim_stepped_lag_ns(sim, member));
     }
     for (uint32_t region = 0; region < sim->options->shape.regions; region++) {
         const hr_ns lag_ns = watch_lag(sim, region);

@@ -165,7 +165,8 @@ static void watch_clocks(struct hr_sim *sim)
     condition->clock_min = INT64_MAX;
     for (const struct hr_sim_member *member = sim->members; member < sim->members + sim->node_count; member++) {
         const hr_ns steady = hr_sim_now(sim, member).steady, wall = hr_sim_unstepped_wall(sim, member);
-        condition->clock_min = hr_min(condition->clock_min, hr_min(steady, wall + loose->step_ns));
+        condition->clock_min =
+            hr_min(condition->clock_min, hr_min(steady, wall + loose->step_ns - hr_sim_stepped_lag_ns(sim, member)));
         condition->clock_max = hr_max(condition->clock_max, hr_max(steady, wall + hr_sim_followed_step(sim, member)));
     }
 }

@@ -381,6 +381,13 @@ static inline hr_ns hr_sim_unstepped_wall(const struct hr_sim *sim, const struct
     return hr_sim_now(sim, member).wall.ns - member->stepped_ns;
 }
 
+/* A node whose wall clock is stepped goes by its region's time. It has that from messages, so it may be behind the true
+ * time by this much (docs/internals/bounds.md#clocks). */
+static inline hr_ns hr_sim_stepped_lag_ns(const struct hr_sim *sim, const struct hr_sim_member *member)
+{
+    return sim->bounds != NULL && member->stepped_ns != 0 ? HR_WALLS_APART_NS : 0;
+}
+
 /* The node's present step, as far as a region's time may have followed it. */
 static inline hr_ns hr_sim_followed_step(const struct hr_sim *sim, const struct hr_sim_member *member)
 {
