@@ -35,6 +35,12 @@ static bool runs_newer(const struct hr_core *first, uint32_t member)
     return hr_member_is_live(&first->members->all[member]) && has_newer(first, member);
 }
 
+/* A node that has withdrawn grants no lease. */
+static bool grants_with_newer(const struct hr_core *first, uint32_t member)
+{
+    return runs_newer(first, member) && first->placement_check.file.answers[member].standing != HR_FILE_WITHDRAWN;
+}
+
 typedef bool member_test(const struct hr_core *first, uint32_t member);
 
 static uint32_t find_member(const struct hr_core *first, member_test *test)
@@ -78,17 +84,27 @@ void hr_file_check_tick(struct hr_core *first, hr_ns now)
     if (!is_outdated(first)) {
         check->is_open &= hr_ownership_wait_state(first->ownership).reason != HR_WAIT_NONE;
         check->needed_at = 0;
-    } else if (check->needed_at == 0 || holds_for_majority(first, runs_newer)) {
+    } else if (check->needed_at == 0 || holds_for_majority(first, grants_with_newer)) {
         check->needed_at = now + HR_FILE_CHECK_GRACE_NS;
     }
     check->is_needed = check->needed_at != 0 && now >= check->needed_at;
 }
 
-void hr_file_check_note(struct hr_core *first, uint32_t member, struct hr_file_version version, bool serves)
+enum hr_file_standing hr_file_check_standing(const struct hr_core *first, hr_ns now)
+{
+    if (hr_ownership_wait_state(first->ownership).reason == HR_WAIT_LIMITS) {
+        return HR_FILE_WITHDRAWN;
+    }
+    return hr_ownership_has_majority(first->ownership, now) && !is_outdated(first) ? HR_FILE_IN_USE
+                                                                                   : HR_FILE_UNCONFIRMED;
+}
+
+void hr_file_check_note(struct hr_core *first, uint32_t member, struct hr_file_version version,
+                        enum hr_file_standing standing)
 {
     struct hr_file_check *check = &first->placement_check.file;
-    check->answers[member] = (struct hr_file_answer){.is_known = true, .version = version};
-    if (serves && has_same(first, member)) {
+    check->answers[member] = (struct hr_file_answer){.is_known = true, .standing = standing, .version = version};
+    if (standing == HR_FILE_IN_USE && has_same(first, member)) {
         check->is_open = false;
     }
 }

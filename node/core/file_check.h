@@ -3,7 +3,7 @@
  *
  * The node withdraws while a live member has another file that it accepted later. These rules prevent stalls:
  *
- * - One serving member with the same file ends the check, because a rollout may be half done.
+ * - One member that has the same file in use ends the check, because a rollout may be half done.
  * - The node does not wait if the nodes with its file are a majority, because a rollout may only have begun.
  * - If the running nodes with a newer file have been no majority for HR_FILE_CHECK_GRACE_NS, the node is *needed* for a
  *   failover, and joins. It withdraws again as soon as they are one.
@@ -22,6 +22,13 @@ struct hr_file_version {
     struct hr_wall accepted_at; /* 0: the file is unknown, or its digest cannot be compared */
 };
 
+/* The values are sent. */
+enum hr_file_standing {
+    HR_FILE_UNCONFIRMED = 0, /* the node has no majority, or is outdated and serves only because it is needed */
+    HR_FILE_IN_USE = 1,
+    HR_FILE_WITHDRAWN = 2,
+};
+
 struct hr_file_check {
     bool is_open; /* at most until the node answers requests, and is not outdated */
     bool is_needed;
@@ -29,6 +36,7 @@ struct hr_file_check {
     struct hr_file_version own;
     struct hr_file_answer {
         bool is_known;
+        enum hr_file_standing standing;
         struct hr_file_version version;
     } answers[HR_MEMBERS_MAX];
 };
@@ -45,7 +53,9 @@ uint32_t hr_file_check_newer(const struct hr_core *first);
 
 /* The rest is for the placement check. */
 void hr_file_check_tick(struct hr_core *first, hr_ns now);
-void hr_file_check_note(struct hr_core *first, uint32_t member, struct hr_file_version version, bool serves);
+enum hr_file_standing hr_file_check_standing(const struct hr_core *first, hr_ns now);
+void hr_file_check_note(struct hr_core *first, uint32_t member, struct hr_file_version version,
+                        enum hr_file_standing standing);
 
 /* True until the member has answered, and again while this node is outdated, since files may change. */
 bool hr_file_check_must_ask(const struct hr_core *first, uint32_t member);

@@ -96,14 +96,11 @@ static void answer_file(struct hr_core *first, uint32_t member, hr_ns now)
     if (version.accepted_at.ns == 0) {
         return;
     }
-    const enum hr_wait_reason reason = hr_ownership_wait_state(first->ownership).reason;
-    const bool serves = reason != HR_WAIT_LIMITS && hr_ownership_has_majority(first->ownership, now);
-
     uint8_t body[FILE_BYTES];
     struct hr_le_writer out = hr_le_writer_of(body, sizeof(body));
     hr_le_write_u8(&out, FORM_FILE);
     hr_le_write_u8(&out, HR_PROTOCOL_LEVEL);
-    hr_le_write_u8(&out, serves);
+    hr_le_write_u8(&out, (uint8_t)hr_file_check_standing(first, now));
     hr_le_write_u64(&out, version.digest);
     hr_le_write_u64(&out, (uint64_t)version.accepted_at.ns);
     hr_outbox_send(&first->outbox, HR_PEER_MESSAGE_PLACEMENT, first->members->all[member].id,
@@ -114,13 +111,13 @@ static void answer_file(struct hr_core *first, uint32_t member, hr_ns now)
 static void note_file(struct hr_core *first, uint32_t member, struct hr_le_reader in)
 {
     const bool is_comparable = hr_le_read_u8(&in) == HR_PROTOCOL_LEVEL;
-    const bool serves = hr_le_read_u8(&in) != 0;
+    const uint8_t standing = hr_le_read_u8(&in);
     struct hr_file_version version = {0};
     if (is_comparable) {
         version.digest = hr_le_read_u64(&in);
         version.accepted_at.ns = (int64_t)hr_le_read_u64(&in);
     }
-    hr_file_check_note(first, member, version, serves);
+    hr_file_check_note(first, member, version, standing <= HR_FILE_WITHDRAWN ? standing : HR_FILE_UNCONFIRMED);
 }
 
 /* The level alone does not tell, because a member reads as level 6 until its own is heard. */
@@ -189,7 +186,7 @@ void hr_placement_check_receive(struct hr_core *first, uint32_t member, struct h
     } else if (form <= FORM_NUMBERS && first->placement_check.is_open) {
         compare(first, member, in, form == FORM_NUMBERS);
     } else if (form <= FORM_NUMBERS && names_no_file(first, member)) {
-        hr_file_check_note(first, member, (struct hr_file_version){0}, false);
+        hr_file_check_note(first, member, (struct hr_file_version){0}, HR_FILE_UNCONFIRMED);
     }
 }
 

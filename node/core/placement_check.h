@@ -15,7 +15,7 @@
  * hash of its numbers (4), the length of its name (1) and the name. A digest is the byte 2 and 8 more.
  *
  * From level 7, each answer follows a message for the file check (file_check.h), which older nodes ignore: the byte 3,
- * the sender's level (1), whether it serves (1), its file's digest (8), and when it accepted that file (8).
+ * the sender's level (1), its hr_file_standing (1), its file's digest (8), and when it accepted that file (8).
  *
  * Thread: the first worker's. Pure. Memory: the struct, zero-filled at first. */
 #ifndef HR_NODE_CORE_PLACEMENT_CHECK_H

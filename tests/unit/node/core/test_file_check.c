@@ -106,6 +106,35 @@ static void an_outdated_node_owns_partitions_only_while_it_is_needed(void **stat
     }
 }
 
+static void outdated_nodes_do_not_confirm_each_other(void **state)
+{
+    (void)state;
+    open_region(5);
+    for (uint32_t i = 0; i < 3; i++) {
+        set_file(i, 2);
+    }
+    for (uint32_t i = 3; i < 5; i++) {
+        cluster_crash(&cluster, i);
+        boot(i, 1);
+    }
+    cluster_run(&cluster, 2 * HR_FILE_CHECK_GRACE_NS);
+    cluster_crash(&cluster, 2);
+    cluster_run(&cluster, 4 * HR_FILE_CHECK_GRACE_NS);
+    assert_true(held_by(3) > 0 && held_by(4) > 0);
+
+    boot(2, 2);
+    cluster_run(&cluster, 2 * HR_FILE_CHECK_GRACE_NS);
+    assert_int_equal(held_by(0) + held_by(1) + held_by(2), HR_PARTITIONS);
+    cluster_deinit(&cluster);
+}
+
+/* With three files, the node with the oldest must not count on the one that has withdrawn. */
+static void a_withdrawn_node_is_no_part_of_a_majority(void **state)
+{
+    (void)state;
+    run((struct scenario){"rbb", "321", "ssw"});
+}
+
 static void a_rollout_that_is_half_done_goes_on(void **state)
 {
     (void)state;
@@ -127,6 +156,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_minority_with_an_older_file_waits),
         cmocka_unit_test(an_outdated_node_owns_partitions_only_while_it_is_needed),
+        cmocka_unit_test(outdated_nodes_do_not_confirm_each_other),
+        cmocka_unit_test(a_withdrawn_node_is_no_part_of_a_majority),
         cmocka_unit_test(a_rollout_that_is_half_done_goes_on),
         cmocka_unit_test(a_cold_start_does_not_stall),
     };
