@@ -45,12 +45,17 @@ struct hr_cap_dissent hr_cap_keeper_dissent(const struct hr_cap_keeper *keeper, 
 
 /* --- this node --- */
 
+/* A later run of a node is a greater writer. While the map's versions are ahead of the clock, a restarted node may
+ * repeat the time of an entry of its earlier run, and of two values with one version neither would replace the other.
+ */
 enum hr_err hr_cap_publish(struct hr_cap_keeper *keeper, struct hr_span name, const struct hr_le_writer *value)
 {
     struct hr_replicated_map *replicated_map = keeper->config.replicated_map;
+    const struct hr_members *members = keeper->config.members;
+    struct hr_replicated_entry_version version = hr_replicated_map_next_version(replicated_map, keeper->now);
+    version.writer += hr_generation_of(members->all[members->self].incarnation);
     return hr_replicated_map_write(replicated_map, name, (struct hr_span){(const char *)value->at, value->used},
-                                   hr_replicated_map_next_version(replicated_map, keeper->now), keeper->config.members,
-                                   keeper->config.outbox);
+                                   version, members, keeper->config.outbox);
 }
 
 static uint64_t hash_rule(const struct hr_rule *rule, uint64_t seed)
