@@ -704,6 +704,31 @@ static void a_short_stall_refuses_no_busy_key(void **state)
     sim_close(sim);
 }
 
+/* Four keys send 500 a second each. Their checks pile up behind slow answers, and the worker is idle afterwards. */
+static void modest_keys_are_not_refused_once_a_long_stall_is_over(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    sim_set_min_deadline(sim, 0, HR_HEALTHY_DEADLINE_NS);
+    uint32_t refused_in_stall = 0, refused_later = 0;
+    for (uint32_t ms = 0; ms < 1500; ms++) {
+        const hr_ns delay = ms < 500 ? MS(30) : MS(1) / 4;
+        sim_set_net(sim, (struct sim_net){.delay_min = delay, .delay_max = delay});
+        for (uint32_t i = 0; i < 2; i++) {
+            (void)check_as(sim, (2 * ms + i) % 4);
+        }
+        sim_run(sim, MS(1));
+    }
+    sim_run(sim, MS(110));
+    for (uint32_t i = 0; i < sim_request_count(sim); i++) {
+        refused_in_stall += i / 2 < 500 && sim_request(sim, i)->is_overload;
+        refused_later += i / 2 >= 750 && sim_request(sim, i)->is_overload;
+    }
+    assert_true(refused_in_stall > 0);
+    assert_int_equal(refused_later, 0);
+    sim_close(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -734,6 +759,7 @@ int main(void)
         cmocka_unit_test(a_window_that_has_shrunk_refuses_no_key_for_a_dead_owner_while_it_has_room),
         cmocka_unit_test(a_dead_second_owner_is_no_overload),
         cmocka_unit_test(a_short_stall_refuses_no_busy_key),
+        cmocka_unit_test(modest_keys_are_not_refused_once_a_long_stall_is_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
