@@ -171,6 +171,18 @@ static void watch_clocks(struct hr_sim *sim)
     }
 }
 
+static bool has_formed(const struct hr_sim *sim)
+{
+    bool has = true;
+    for (const struct hr_sim_member *member = sim->members; member < sim->members + sim->node_count; member++) {
+        has &= member->is_held || (member->merges == 0 && hr_sim_node_is_ready(&member->node, hr_sim_now(sim, member)));
+    }
+    for (uint32_t i = 0; i < sim->options->shape.regions; i++) {
+        has &= !sim->loose.regions[i].marks.is_apart;
+    }
+    return has;
+}
+
 void hr_sim_loose_watch(struct hr_sim *sim)
 {
     struct hr_sim_loose *loose = &sim->loose;
@@ -182,6 +194,11 @@ void hr_sim_loose_watch(struct hr_sim *sim)
     }
     watch_links(sim);
     watch_clocks(sim);
+    /* Regions that have formed before the first fault have lost nothing, although their links count as unreliable. */
+    if (loose->condition.may_lose_all && sim->at <= sim->phases.faults_from && sim->active_count == 0 &&
+        has_formed(sim)) {
+        loose->condition.may_lose_all = false;
+    }
     if (loose->condition.links == HR_LOOSE_CONNECTED) {
         loose->condition.failovers = 0;
         loose->condition.may_lose_all = false;
