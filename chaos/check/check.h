@@ -53,6 +53,12 @@
     X(SPENT, "spent-stays-spent", "no overload reopens a limit, and a reserved quota with deny loses no charge")    \
     X(STORED, "stored-counts-kept", "at rest a quota has all that was stored of it, unless a store was wiped")      \
     X(IDLE, "goes-idle", "after the faults and the last request, nodes stop writing and sending counters")          \
+    X(SHEDS, "no-false-overload", "a region without an overload refuses nothing for overload")                      \
+    X(ANSWERS_RECOVER, "answers-recover", "after the faults, no answer is an error, degraded or presumed")          \
+    X(SHARES_RECOVER, "shares-recover", "after the faults, every region has its usual share of the global caps")    \
+    X(CLOCKS_RECOVER, "clocks-recover", "after the faults, no step is held, and each region goes by its clocks")    \
+    X(ROUTES_RECOVER, "routes-recover", "after the faults, no packet takes a detour")                               \
+    X(PROBLEMS_END, "problems-end", "after the faults, the status of a node lists no problem")                      \
     X(CENTRAL, "matches-central", "after the faults, a counter that is known exactly decides as a central limiter")
 
 enum hr_check {

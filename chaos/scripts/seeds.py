@@ -95,6 +95,8 @@ MODES = (
     Mode("moving", ("--loose", *samples("moving", "moving")), regions=(2, 2, 3), nodes=(2, 3), rps=(100, 200),
          seconds=(60, 90), faults=("whole-regions", "whole-regions,power-loss", "all"), workload="moving",
          more="--keys 200"),
+    Mode("overload", samples("overload"), nodes=(2, 3, 3), rps=(100, 200, 1000), seconds=(30, 40),
+         faults=("overload", "overload", "overload,crash,pause,disk-slow"), workload="customers", more="--keys 200"),
 )
 
 
@@ -171,10 +173,10 @@ def draw(chaos: str, seed: int, mode: Mode, kinds: list[str], longer: int, clean
     return Run(mode.name, seconds, [chaos, "sim", "--workload", mode.workload, *options.split()])
 
 
-def report_of(run: Run) -> dict[str, typing.Any]:
+def report_of(command: list[str]) -> dict[str, typing.Any]:
     """The run's JSON, and under "failure" the text to print if it has not passed."""
     try:
-        done = subprocess.run([*run.command, "--json"], capture_output=True, text=True, check=False, cwd=ROOT,
+        done = subprocess.run([*command, "--json"], capture_output=True, text=True, check=False, cwd=ROOT,
                               timeout=TIMEOUT_S)
     except subprocess.TimeoutExpired:
         return {"passed": False, "failure": f"  no end after {TIMEOUT_S} s"}
@@ -229,7 +231,7 @@ def main() -> int:
     summaries = {mode.name: Summary() for mode in modes if any(run.mode == mode.name for run in runs)}
     total = Summary()
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        for run, report in zip(runs, pool.map(report_of, runs), strict=True):
+        for run, report in zip(runs, pool.map(report_of, [run.command for run in runs]), strict=True):
             summaries[run.mode].add(run, report)
             total.add(run, report)
             if not report["passed"]:

@@ -106,6 +106,7 @@ static void send_packets(struct hr_sim *sim, uint32_t node, struct hr_now now)
     while (hr_sim_node_next_packet(&member->node, now, &packet, &to)) {
         const struct hr_sim_packet sent = {node, to, packet.channel, packet.bytes};
         count_traffic(sim, member, packet.bytes);
+        hr_sim_note_route(sim, member, packet.bytes);
         if (sim->at >= sim->options->lasts_ns) {
             hr_idle_note_packet(&member->idle, packet.bytes, sim->at);
         }
@@ -659,6 +660,7 @@ static void on_watch(struct hr_sim *sim)
     if (sim->bounds != NULL) {
         hr_sim_watch(sim);
     }
+    hr_sim_watch_recovery(sim);
     hr_sim_put(sim, sim->at + WATCH_NS, HR_SIM_WATCH, 0, 0);
 }
 
@@ -866,6 +868,7 @@ static void finish(struct hr_sim *sim, bool stops_early)
     if (goes_on) {
         audit_ledger(sim, stops_early);
     }
+    hr_sim_end_recovery(sim);
     outcome->usage = *hr_ledger_tally(sim->ledger.book);
     outcome->first = hr_checker_first(sim->checker);
     memcpy(outcome->verdicts, hr_checker_verdicts(sim->checker), sizeof(outcome->verdicts));

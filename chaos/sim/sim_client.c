@@ -119,6 +119,7 @@ static void free_ask(struct hr_sim *sim, uint32_t slot)
 {
     struct hr_sim_query *ask = hr_sim_ask_at(sim, slot);
     sim->waiting_count -= ask->is_waiting;
+    sim->members[ask->node].requests.waiting -= ask->is_waiting;
     ask->is_waiting = false;
     ask->next = sim->ask_free;
     sim->ask_free = slot;
@@ -668,7 +669,10 @@ static void judge(struct hr_sim *sim, uint32_t slot, struct hr_span answer)
         return;
     }
     hr_sim_fold(sim, hr_plain_hash(answer.at, answer.bytes, slot));
-    if (!is_result && hr_unpack_error(message.error, &fault)) {
+    const struct hr_fault *error = !is_result && hr_unpack_error(message.error, &fault) ? &fault : NULL;
+    hr_sim_judge_shedding(sim, ask, error);
+    hr_sim_judge_recovered_answer(sim, ask, message.result, error);
+    if (error != NULL) {
         sim->outcome->counts.refused++;
         count_unanswered(sim, ask);
         if (is_check(ask) && hr_fault_is_overload(&fault)) {
@@ -825,6 +829,7 @@ static void serve(struct hr_sim *sim, uint32_t slot)
     const struct hr_now now = hr_sim_now(sim, member);
     ask->crashes = member->crashes;
     member->speed.requests++;
+    hr_sim_note_request(sim, member);
     ask->served_at = sim->at;
     ask->is_turned_away = hr_core_wait_reason(member->node.core) != HR_WAIT_NONE;
     note_sent(sim, ask);
@@ -833,6 +838,7 @@ static void serve(struct hr_sim *sim, uint32_t slot)
     } else {
         ask->is_waiting = true;
         sim->waiting_count++;
+        member->requests.waiting++;
         sim->outcome->counts.waited++;
     }
     hr_sim_turn(sim, node, now);

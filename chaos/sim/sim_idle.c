@@ -27,7 +27,7 @@ bool hr_sim_await_idle(struct hr_sim *sim, hr_ns audited_at)
         hr_checker_skip(sim->checker, HR_CHECK_IDLE);
         return false;
     }
-    hr_ns until = sim->options->lasts_ns + WATCHED_NS_MIN;
+    hr_ns until = hr_max(sim->options->lasts_ns + WATCHED_NS_MIN, hr_sim_recovered_at(sim));
     for (uint32_t i = 0; i < sim->node_count; i++) {
         until = hr_max(until, idle_at(&sim->members[i]));
     }

@@ -237,6 +237,7 @@ static void watch_transit(struct hr_sim *sim, uint32_t region)
         }
     }
     if (is_taken_over && uncopied != transit->uncopied) {
+        transit->was_lost = true;
         hr_ledger_forfeit_shares(sim->ledger.book, region);
     }
     transit->uncopied = uncopied;

@@ -105,6 +105,8 @@ void hr_sim_flood(struct hr_sim *sim, uint32_t node)
         member->speed.is_flooded = false;
         return;
     }
+    hr_sim_note_flood(sim, member->region);
+    hr_sim_note_flood(sim, hr_sim_serving_region(sim, member->region));
     struct hr_sim_query ask = {.shape = (uint32_t)hr_rng_below(&sim->rng, sim->universe->shape_count)};
     if (hr_rng_chance(&sim->rng, 1, FLOOD_IDS_ONE_IN) || sim->options->has_all_ids) {
         ask.id = ++sim->last_id;

@@ -132,6 +132,13 @@ struct hr_sim_speed {
     bool is_flooded;
 };
 
+/* The clients' requests at a node. See sim_shedding.c. */
+struct hr_sim_requests {
+    uint32_t waiting; /* read, and not answered yet */
+    uint32_t in_span; /* read since span_from */
+    hr_ns span_from, busy_until;
+};
+
 struct hr_sim_member {
     struct hr_sim_node node;
     struct hr_sim_disk disk;
@@ -158,6 +165,7 @@ struct hr_sim_member {
     uint64_t crashes;
     hr_ns started_at;
     struct hr_sim_traffic traffic;
+    hr_ns relayed_at;    /* when it last sent a packet to a relay, or as one */
     struct hr_idle idle; /* since the end of the run */
     uint64_t inherited;  /* partitions that came unasked, in former boots */
     uint64_t uncopied;   /* ... and without a complete copy */
@@ -172,6 +180,7 @@ struct hr_sim_member {
     struct hr_sim_map_entry map_entries[HR_SIM_MAP_ENTRIES]; /* as its disk has them */
     hr_ns slow_ns;
     struct hr_sim_speed speed;
+    struct hr_sim_requests requests;
     int64_t stepped_ns; /* the wall clock, by faults */
     hr_ns turn_at;      /* the earliest turn that is queued; INT64_MAX: none is */
     hr_ns planned_for;  /* the node's deadline that it is for */
@@ -251,6 +260,7 @@ struct hr_sim_ledger {
         uint32_t epochs[HR_PARTITIONS]; /* of each one's move, until a node holds it again; else 0 */
         uint32_t count;
         uint64_t uncopied; /* the region's mark at the last look */
+        bool was_lost;     /* ever: one was taken over without a copy */
     } * transits;          /* of each region */
     struct hr_sim_map {
         uint64_t cluster_id; /* the last one that the node had */
@@ -286,8 +296,9 @@ struct hr_sim_signals {
 
 struct hr_sim {
     const struct hr_sim_options *options;
-    struct hr_schedule *schedule;         /* the run's own copy, which sim_triggers.c changes */
-    hr_ns crashed_at[HR_SIM_REGIONS_MAX]; /* the last crash of a node of each region */
+    struct hr_schedule *schedule;               /* the run's own copy, which sim_triggers.c changes */
+    hr_ns crashed_at[HR_SIM_REGIONS_MAX];       /* the last crash of a node of each region */
+    hr_ns overloaded_until[HR_SIM_REGIONS_MAX]; /* 0: it has never been */
     struct hr_sim_phases phases;
     hr_ns at, ends_at; /* the latter is after `lasts_ns` while the ledger is audited */
     uint64_t trace;
@@ -495,6 +506,20 @@ void hr_sim_judge_usage(struct hr_sim *sim, const struct hr_sim_query *ask, cons
 
 /* sim_idle.c: after the audit. True: run on until `ends_at`, and ask again. False: `goes-idle` is judged. */
 bool hr_sim_await_idle(struct hr_sim *sim, hr_ns audited_at);
+
+/* sim_shedding.c: for each request of a flood, each that a node reads, and each answer, whose `fault` is NULL unless it
+ * is an error */
+void hr_sim_note_flood(struct hr_sim *sim, uint32_t region);
+void hr_sim_note_request(struct hr_sim *sim, struct hr_sim_member *member);
+void hr_sim_judge_shedding(struct hr_sim *sim, const struct hr_sim_query *ask, const struct hr_fault *fault);
+
+/* sim_recovery.c */
+void hr_sim_judge_recovered_answer(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_span result,
+                                   const struct hr_fault *fault); /* likewise; an error has no result */
+void hr_sim_note_route(struct hr_sim *sim, struct hr_sim_member *sender, struct hr_span packet);
+hr_ns hr_sim_recovered_at(const struct hr_sim *sim); /* from when on the nodes are judged, if no fault follows */
+void hr_sim_watch_recovery(struct hr_sim *sim);      /* every second */
+void hr_sim_end_recovery(struct hr_sim *sim);        /* last: judges the nodes, or counts that as skipped */
 
 /* sim_faults.c */
 HR_MUST enum hr_err hr_sim_faults_init(struct hr_sim *sim);

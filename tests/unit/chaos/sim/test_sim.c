@@ -90,6 +90,11 @@ static bool needs_own_limits(enum hr_check check)
     return check == HR_CHECK_OVERRIDES || check == HR_CHECK_SPENT;
 }
 
+static bool is_between_regions(enum hr_check check)
+{
+    return check == HR_CHECK_SHARES_RECOVER || check == HR_CHECK_ROUTES_RECOVER;
+}
+
 static bool is_of_clusters(enum hr_check check)
 {
     return check >= HR_CHECK_DEGRADED && check != HR_CHECK_HEALS && check != HR_CHECK_POLICY &&
@@ -112,7 +117,7 @@ static void calm_nodes_lose_nothing_and_every_invariant_is_asked(void **state)
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
         bool needs_faults = check == HR_CHECK_DURABLE || check == HR_CHECK_CLOCKS;
         if ((outcome.verdicts[check].checked == 0) !=
-            (needs_faults || is_of_clusters(check) || needs_own_limits(check))) {
+            (needs_faults || is_of_clusters(check) || is_between_regions(check) || needs_own_limits(check))) {
             fail_msg("%s was checked %llu times", hr_check_forms[check].name,
                      (unsigned long long)outcome.verdicts[check].checked);
         }
@@ -179,7 +184,7 @@ static void a_calm_region_loses_nothing_and_every_invariant_is_asked(void **stat
         bool needs_faults = check == HR_CHECK_CLOCKS || check == HR_CHECK_DEGRADED;
         bool needs_load = check == HR_CHECK_BLOCKS; /* chaos/scripts/hot.sh has it */
         if (outcome.verdicts[check].checked == 0 && !needs_faults && !is_of_caps && !needs_load &&
-            !needs_own_limits(check)) {
+            !is_between_regions(check) && !needs_own_limits(check)) {
             fail_msg("%s was never checked", hr_check_forms[check].name);
         }
     }
