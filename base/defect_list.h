@@ -164,6 +164,16 @@
     X(AMOUNT_LOST, "amount-lost", "an owner ignores the amount that a coordinator sends")                    \
     X(REMEMBERS_TOO_LONG, "remembers-too-long", "clients may remember a denial beyond its wait")             \
     X(REMEMBERS_STRIKES, "remembers-strikes", "clients may remember denials that a limit counts")            \
+    X(SHEDDING_STAYS, "shedding-stays", "a worker that has begun to refuse the heaviest keys never stops")   \
+    X(WINDOW_LEAKS, "window-leaks", "a denied check keeps its place in the call window")                     \
+    X(DETOUR_STAYS, "detour-stays", "packets take a detour for ever, although their link is back")           \
+    X(RELAY_DROPS, "relay-drops", "a relay forwards probes, but no packets")                                 \
+    X(STEP_STAYS_HELD, "step-stays-held", "a step of the clocks stays held after it was undone")             \
+    X(STEP_HOLD_ENDS, "step-hold-ends", "a held step is followed after a second, without confirmation")      \
+    X(RESET_REPEATS, "reset-repeats", "after a reset, each report clears the loose counter again")           \
+    X(RESET_ONCE, "reset-once", "only the first reset of a loose counter reaches other regions")             \
+    X(SILENCE_STAYS, "silence-stays", "loose caps never count a silent region as back")                      \
+    X(REPORTS_STALL, "reports-stall", "acknowledged reports keep their places in the link's window")         \
     X(ROWS_OLDER, "rows-older", "rows of an earlier boot are accepted")                                      \
     X(PREVIOUS_UNSENT, "previous-unsent", "a closed period is not reported to other regions again")          \
     X(PREVIOUS_LOST, "previous-lost", "a period is lost if the record of its closing was not written")       \

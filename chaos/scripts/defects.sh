@@ -124,6 +124,16 @@ reset-local     1 2 2 100 40s $across --faults whole-regions
 refund-local    1 2 2 100 40s $across --faults whole-regions
 override-local  1 2 2 100 40s $across --faults whole-regions
 next-period-lost 1 2 2 100 40s $across --faults whole-regions
+shedding-stays  1 1 3 1000 30s --workload customers --keys 200 --limits chaos/defects/overload.yaml --faults overload
+window-leaks    1 1 3 300 30s --keys 10 --faults none
+detour-stays    1 3 2 100 50s $across --schedule chaos/defects/link.txt
+relay-drops     1 3 2 100 50s $across --schedule chaos/defects/link.txt
+step-stays-held 1 3 2 100 50s $across --schedule chaos/defects/step.txt
+step-hold-ends  1 3 2 100 50s $across --schedule chaos/defects/step.txt
+silence-stays   1 3 2 100 50s $across --schedule chaos/defects/split.txt
+reset-repeats   1 2 2 100 40s $across --faults whole-regions
+reset-once      3 2 2 100 60s $across --faults whole-regions
+reports-stall   1 2 2 100 40s $across --faults whole-regions
 dormant-dropped   1 2 2 50 60s $acts/reloads.txt
 dormant-stays     1 2 2 50 60s $acts/reloads.txt
 dormant-swept     1 2 2 50 60s $acts/reloads.txt

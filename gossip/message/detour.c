@@ -161,7 +161,8 @@ void hr_detours_sent(struct hr_detours *detours, uint32_t member, struct hr_span
     const enum hr_peer_message_kind kind = hr_detour_carried_kind(packet);
     detours->inbound[member].is_awaited = true;
     detours->inbound[member].is_busy |= kind == HR_PEER_MESSAGE_USAGE || kind == HR_PEER_MESSAGE_CAPS;
-    if (now < outbound->copy_until && packet.bytes <= HR_ENVELOPE_BYTES + HR_DETOUR_BODY_BYTES_MAX) {
+    const bool is_asked = now < outbound->copy_until || (hr_defect(DETOUR_STAYS) && outbound->copy_until != 0);
+    if (is_asked && packet.bytes <= HR_ENVELOPE_BYTES + HR_DETOUR_BODY_BYTES_MAX) {
         send(detours, outbound->relay,
              (struct message){HR_DETOUR_TO_RELAY, HR_DETOUR_PACKET, member, .packet = packet});
         detours->counts.copied++;
@@ -341,6 +342,9 @@ static bool read_message(const struct hr_detours *detours, uint32_t from, struct
 static void forward(struct hr_detours *detours, uint32_t sender, const struct message *message, hr_ns now)
 {
     if (is_probe(message->content) && !is_reachable(&detours->inbound[message->third], now)) {
+        return;
+    }
+    if (hr_defect(RELAY_DROPS) && message->content == HR_DETOUR_PACKET) {
         return;
     }
     send(detours, message->third,

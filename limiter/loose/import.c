@@ -544,6 +544,9 @@ static bool book_report(struct hr_limiter *limiter, const struct hr_usage_report
         }
         limiter->changes.wants_flush |= version->rule.algorithm == HR_STRIKES;
     }
+    if (hr_defect(RESET_REPEATS) && report->epoch.is_reset) {
+        hr_cell_clear(limiter, cell, version, &context);
+    }
     import_totals(limiter, &counter, report, origin);
     note_overshoot(limiter, &counter, before);
     hr_cell_check(limiter, cell);

@@ -359,6 +359,9 @@ void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version,
     struct hr_usage_counter counter = hr_usage_open(cell, version, context);
     uint32_t now = wall_seconds(context), last = counter.record->epoch.since;
     uint32_t since = now > last ? now : (uint32_t)hr_min((uint64_t)last + 1, UINT32_MAX);
+    if (hr_defect(RESET_ONCE) && counter.record->epoch.is_reset) {
+        return;
+    }
     hr_usage_enter_epoch(&counter, (struct hr_usage_epoch){since, true});
     hr_usage_report_change(&counter, hr_usage_other_regions(counter.pool), HR_USAGE_UNITS_URGENT);
 }

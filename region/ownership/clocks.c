@@ -155,7 +155,9 @@ static void update_agreed(struct hr_clocks *clocks, const struct hr_clock_readin
         agreed->ahead_ns = own_ahead_ns(now);
         agreed->is_known = has_served && readings->known > 1;
     }
-    agreed->ahead_ns = hr_clocks_agree(readings, agreed->ahead_ns);
+    if (!hr_defect(STEP_STAYS_HELD) || clocks->hold.since == 0) {
+        agreed->ahead_ns = hr_clocks_agree(readings, agreed->ahead_ns);
+    }
     agreed->is_awaited = !agreed->is_known && !has_served && !may_go_alone(clocks, now.steady);
 }
 
@@ -175,6 +177,9 @@ static bool are_close(int64_t a_ns, int64_t b_ns, hr_ns now)
 /* If the peers already go by the time of the clocks, only this node is off, as after its machine was frozen. */
 static bool is_step_confirmed(const struct hr_clocks *clocks, int64_t common_ns, hr_ns now)
 {
+    if (hr_defect(STEP_HOLD_ENDS) && clocks->hold.since != 0 && now - clocks->hold.since > HR_NS_PER_S) {
+        return true;
+    }
     return (common_ns != INT64_MAX && are_close(common_ns, clocks->agreed.ahead_ns, now)) ||
            hr_remote_clocks_confirm(&clocks->remote, clocks->agreed.ahead_ns, now);
 }

@@ -1,5 +1,6 @@
 #include "region/routing/heavy_share.h"
 
+#include "base/defect.h"
 #include "base/minmax.h"
 
 #define PARTS 1024U
@@ -30,7 +31,7 @@ static void take_steps(struct hr_heavy_share *share, hr_ns now)
         share->gains_from = share->updated_at + CALM_NS;
     }
     hr_ns calm_steps = (now - hr_max(share->updated_at, share->gains_from)) / STEP_NS;
-    for (; calm_steps > 0 && share->refused_parts > 0; calm_steps--) {
+    for (; calm_steps > 0 && share->refused_parts > 0 && !hr_defect(SHEDDING_STAYS); calm_steps--) {
         share->refused_parts -= hr_min((PARTS - share->refused_parts) / GAIN_DIVISOR + 1, share->refused_parts);
     }
     share->updated_at = now;
@@ -47,7 +48,7 @@ void hr_heavy_share_note_wait(struct hr_heavy_share *share, hr_ns wait_ns, hr_ns
         share->refused_parts = PARTS;
         start_counting(share, now);
     } else if (now - share->counted_from >= CALM_NS) {
-        if (share->checks < FLOOD_CHECKS_MIN) {
+        if (share->checks < FLOOD_CHECKS_MIN && !hr_defect(SHEDDING_STAYS)) {
             *share = (struct hr_heavy_share){.updated_at = now};
         }
         start_counting(share, now);

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "base/defect.h"
 #include "base/minmax.h"
 #include "limiter/fallback/fallback.h"
 #include "limiter/memory/estimates.h"
@@ -121,21 +122,28 @@ void hr_router_wake_by(struct hr_router *router, hr_ns at)
 
 /* --- answers --- */
 
+static bool is_denial(const struct hr_router *router, const struct hr_job *job)
+{
+    return job->state == HR_JOB_ANSWERED && job->verdict == HR_VERDICT_RESULT &&
+           !hr_is_admission(hr_buffer_bytes(&router->buffers, job->answer));
+}
+
 void hr_job_leave_window(struct hr_router *router, struct hr_job *job)
 {
     if (!job->is_in_window) {
         return;
     }
     hr_assert(router->window.used > 0);
-    router->window.used--;
+    if (!hr_defect(WINDOW_LEAKS) || !is_denial(router, job)) {
+        router->window.used--;
+    }
     job->is_in_window = false;
 
     const uint32_t index = hr_job_index(router, job);
     if (!hr_fair_queue_is_in_flight(&router->queue, index)) {
         return;
     }
-    const bool is_denied = job->state == HR_JOB_ANSWERED && job->verdict == HR_VERDICT_RESULT &&
-                           !hr_is_admission(hr_buffer_bytes(&router->buffers, job->answer));
+    const bool is_denied = is_denial(router, job);
     if (is_denied && hr_fair_queue_is_entry_heaviest(&router->queue, index)) {
         hr_heavy_share_note_denial(&router->heavy_share);
     }

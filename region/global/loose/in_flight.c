@@ -1,6 +1,7 @@
 #include "region/global/loose/in_flight.h"
 
 #include "base/assert.h"
+#include "base/defect.h"
 #include "base/minmax.h"
 #include "base/varint.h"
 
@@ -50,7 +51,7 @@ static bool has_same_peer(const struct hr_in_flight_message *message)
 static void finish_message(struct hr_in_flight_message *message)
 {
     struct hr_window *window = &message->peer->window;
-    window->used -= has_same_peer(message) ? hr_min(message->count, window->used) : 0;
+    window->used -= has_same_peer(message) && !hr_defect(REPORTS_STALL) ? hr_min(message->count, window->used) : 0;
     message->peer = NULL;
 }
 

@@ -248,7 +248,8 @@ static void update_region(struct hr_loose_peers *peers, uint32_t number, hr_ns n
     }
     const hr_ns owners_until = hr_max(region->owners_until, region->routes_until);
     const hr_ns silent_at = hr_min(region->contact_until, owners_until);
-    if (number == peers->config.self || now < silent_at) {
+    const bool stays_silent = hr_defect(SILENCE_STAYS) && region->silence_ns != 0;
+    if (number == peers->config.self || (now < silent_at && !stays_silent)) {
         peers->in_contact |= bit;
     } else {
         region->healing_until = now + HR_LOOSE_HEALING_NS;
