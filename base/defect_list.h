@@ -28,7 +28,7 @@
     X(ONE_KEY, "one-key", "a node accepts only the first of its authentication keys")                        \
     X(KEY_UNBOUND, "key-unbound", "nodes with one authentication key but different secrets meet")            \
     X(HANDOVER_LOSES, "handover-loses", "a handover carries no counters")                                    \
-    X(NO_CUSTODY, "no-custody", "a node drops a copy, or what it has handed over, without a receipt")        \
+    X(NO_CUSTODY, "no-custody", "a node drops or overwrites counters without a receipt")                     \
     X(COPY_DROPPED, "copy-dropped", "a standby gets no copies")                                              \
     X(COPY_HALVED, "copy-halved", "a standby drops every second change")                                     \
     X(STORE_BELIEVED, "store-believed", "no node tells the others that its store is behind or fails")        \

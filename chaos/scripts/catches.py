@@ -29,7 +29,7 @@ MODES_OF = {
     "reset-once": ("across", "loose"),
     "silence-stays": ("across", "customers", "moving"),
     "reports-stall": ("across", "customers", "moving"),
-    "no-custody": ("transfers", "pools"),
+    "no-custody": ("transfers", "pools", "pools-faults"),
 }
 
 
