@@ -540,7 +540,7 @@ sim --seed 199039685719989 --regions 2 --nodes 2 --lasts 45s --keys 1000 --flush
 printf '%s\n' "15054 18789 pause us-2" "31839 11575 crash us-1" "33621 2619 stop us-2" >"$folder/schedule"
 sim --seed 199039685719989 --regions 2 --nodes 2 --keys 1000 --flush 1000ms --workers 2 --route 50 --clocks right \
     --caps --schedule "$folder/schedule"
-# A source restarts after it has sent partitions to a node that is then evicted. Their shares stay forfeited.
+# A source is evicted while the partitions that it has sent are lost in transit. Their shares must return.
 printf '%s\n' "5398 13168 step-wall ap-3 1559227" "8051 97 step-wall us-2 7052925" "9434 1773 delay ap-2 us 1822" \
     "9530 215 step-wall us-3 113835" "9989 447 delay us-2 us 1004" "10000 1400 reload us-1" \
     "10769 20577 step-wall eu-3 -768684" "12520 19199 restart all" "13521 423 swizzle us-2" "13570 340 swizzle us-3" \
