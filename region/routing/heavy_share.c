@@ -48,7 +48,7 @@ void hr_heavy_share_note_wait(struct hr_heavy_share *share, hr_ns wait_ns, hr_ns
         share->refused_parts = PARTS;
         start_counting(share, now);
     } else if (now - share->counted_from >= CALM_NS) {
-        if (share->checks < FLOOD_CHECKS_MIN && !hr_defect(SHEDDING_STAYS)) {
+        if (!hr_heavy_share_is_whole(share) && share->checks < FLOOD_CHECKS_MIN && !hr_defect(SHEDDING_STAYS)) {
             *share = (struct hr_heavy_share){.updated_at = now};
         }
         start_counting(share, now);

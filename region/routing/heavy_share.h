@@ -20,7 +20,7 @@
 struct hr_heavy_share {
     uint32_t refused_parts; /* of 1,024 */
     uint32_t owed_parts;    /* towards the next refusal */
-    uint32_t checks;        /* of the heaviest keys, since counted_from */
+    uint32_t checks;        /* of the heaviest keys, since counted_from; an accepted one may count twice */
     hr_ns counted_from;
     hr_ns updated_at, gains_from, short_waits_count_until;
     bool has_waited; /* since updated_at */
