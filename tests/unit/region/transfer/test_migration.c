@@ -303,6 +303,55 @@ static void a_failover_during_a_move_is_counted(void **state)
     }
 }
 
+/* Node 0 has sent it, but node 3 has not got it. */
+static bool is_in_transit(const struct sim *sim, uint32_t p)
+{
+    const struct hr_ownership *source = sim->nodes[0].ownership;
+    return source->handover.recovery.partitions[p].state == HR_CUSTODY_KEPT &&
+           hr_assignment_is_moving(&source->view.map.assignments[p]) &&
+           hr_ownership_holding(sim->nodes[3].ownership, p) == HR_HOLDING_NOT;
+}
+
+/* Nobody hears node 0 from the middle of a hand-over on, so it is evicted. The move goes on from a copy, or ends. */
+static void a_replaced_source_offers_its_strict_entries(void **state)
+{
+    (void)state;
+    struct sim *sim = region_new(1, 4);
+    for (uint32_t i = 0; i < 3; i++) {
+        region_start(sim, i);
+    }
+    assert_true(region_settle(sim, SECONDS(20)));
+    const uint64_t given = counts_of(sim, 0).given;
+    region_start(sim, 3);
+    for (hr_ns end = sim->now + SECONDS(20); counts_of(sim, 0).given == given;) {
+        assert_true(sim->now < end);
+        region_run(sim, SIM_STEP_NS);
+    }
+    for (uint32_t i = 1; i < 4; i++) {
+        region_cut(sim, 0, i, true);
+    }
+    region_run(sim, 20 * SIM_STEP_NS);
+    bool is_lost[HR_PARTITIONS];
+    uint32_t lost = 0, offered = 0;
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        is_lost[p] = is_in_transit(sim, p);
+        lost += is_lost[p];
+    }
+    region_run(sim, SECONDS(5));
+    region_heal(sim);
+    for (hr_ns end = sim->now + SECONDS(5); sim->now < end; region_run(sim, SIM_STEP_NS)) {
+        for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+            if (is_lost[p] && hr_ownership_is_merging(sim->nodes[0].ownership, p)) {
+                is_lost[p] = false;
+                offered++;
+            }
+        }
+    }
+    assert_true(lost > 0);
+    assert_int_equal(offered, lost);
+    region_free(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -314,6 +363,7 @@ int main(void)
         cmocka_unit_test(a_leave_right_after_a_restart_keeps_the_majority),
         cmocka_unit_test(a_bucket_refills_while_its_hand_over_is_held_up),
         cmocka_unit_test(a_failover_during_a_move_is_counted),
+        cmocka_unit_test(a_replaced_source_offers_its_strict_entries),
     };
     choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);
