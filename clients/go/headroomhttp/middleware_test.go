@@ -90,11 +90,13 @@ func TestWriterKeepsItsInterfaces(t *testing.T) {
 
 func TestSlotIsFreeWhenTheResponseIsComplete(t *testing.T) {
 	body := strings.Repeat("x", 1<<20)
+	ended := make(chan struct{})
+	defer close(ended) // Before the cleanups, since closing the server waits for the handler.
 	client, handler := limited(t, headroomhttp.Config{}, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 		io.CopyN(w, strings.NewReader(body), int64(len(body)))
 		w.(http.Flusher).Flush()
-		<-nodetest.Context(t).Done()
+		<-ended
 	})
 	_, err := io.Copy(io.Discard, get(t, handler).Body)
 	nodetest.Check(t, err)
