@@ -21,3 +21,5 @@ set_tests_properties(upgrade/too_old PROPERTIES FIXTURES_REQUIRED released)
 headroom_label(slow upgrade/build_0.1.0 upgrade/lost_and_lifted upgrade/no_limits upgrade/too_old)
 # Two regions of an earlier release, with TLS, may never settle on busy cores.
 headroom_label(quiet upgrade/level_six upgrade/no_limits upgrade/too_old)
+# It requires unmarked figures, and a node that falls silent makes recent resets `brief`.
+headroom_label(quiet upgrade/level_six_rollback)
