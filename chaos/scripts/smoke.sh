@@ -783,3 +783,9 @@ printf '%s\n' "6838 39736 step-wall us 2693704" "35921 14079 cut eu us" >"$folde
 "$chaos" sim --seed 20222 --regions 3 --nodes 3 --lasts 60s --rps 100 --keys 200 --flush 100ms --workers 1 --route 0 \
     --clocks right --start 2026-11-30T23:59:15Z --layout single-owner --loose --workload moving \
     --faults whole-regions --schedule "$folder/schedule"
+
+# A forfeit ends at the owner, which crashes later. Its standby must know that the share has returned.
+printf '%s\n' "16000 9000 crash eu-3" "16000 5000 crash eu-1" "16000 5000 crash eu-2" "35000 3000 crash eu-1" \
+    "45000 3000 crash eu-2" >"$folder/schedule"
+"$chaos" sim --seed 1 --regions 2 --nodes 3 --lasts 60s --rps 50 --keys 1000 --flush 100ms --workers 1 --clocks right \
+    --start 2026-01-10T12:00:00Z --quotas --layout single-owner --schedule "$folder/schedule"

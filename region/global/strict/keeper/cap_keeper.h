@@ -109,11 +109,12 @@ HR_MUST enum hr_err hr_cap_keeper_restore(struct hr_cap_keeper *keeper, const st
 void hr_cap_keeper_note_stored_ownership(struct hr_cap_keeper *keeper);
 
 /* Partition transfer. next_message writes the message at *cursor (0 at first) and returns its size, or 0 at the end.
- * apply processes such a message on the receiving node. */
+ * apply processes such a message on the receiving node. It returns true if that has changed the forfeit of a held
+ * partition, which only a full copy tells the standby. */
 #define HR_CAP_MESSAGE_BYTES_MAX 512U
 size_t hr_cap_keeper_next_message(struct hr_cap_keeper *keeper, uint32_t partition, uint64_t *cursor,
                                   uint8_t out[HR_CAP_MESSAGE_BYTES_MAX], struct hr_now now);
-void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age,
+bool hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age,
                          struct hr_now now);
 
 /* The same for the entries of a partition that this node lost in a failover. They end the new holder's forfeit. The

@@ -387,7 +387,7 @@ bool hr_cap_uncache(struct hr_cap_keeper *keeper, struct hr_allocation *allocati
 void hr_cap_reclaim_window(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry);
 
 /* cap_return.c */
-void hr_cap_return_receive(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age);
+bool hr_cap_return_receive(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age);
 
 /* cap_dormant.c. Call load while `local` still has the previous rules. The others are for a limit that is gone. */
 void hr_cap_dormant_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *set);

@@ -236,7 +236,7 @@ static void end_forfeit(struct hr_cap_keeper *keeper, uint32_t partition, struct
     hr_cap_ledger_set_backlog(&keeper->ledger, partition, true);
 }
 
-void hr_cap_return_receive(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age)
+bool hr_cap_return_receive(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age)
 {
     struct hr_cap_mark *mark = &keeper->partitions.marks[partition];
     struct hr_le_reader in = hr_le_reader_of(message);
@@ -246,16 +246,19 @@ void hr_cap_return_receive(struct hr_cap_keeper *keeper, uint32_t partition, str
     if (in.failed || mark->trust != (holds ? HR_CAP_TRUST_OWN : HR_CAP_TRUST_FORMER) || mark->lost_at_ns == 0 ||
         name == 0 || (name != mark->awaited.names[0] && name != mark->awaited.names[1]) ||
         (number != 0 && number != mark->return_count)) {
-        return;
+        return false;
     }
     mark->return_count = 0; /* after a gap or a failure, only a new start is accepted */
     if (in.bytes - in.used != MARK_BYTES) {
         mark->return_count = take_entry(keeper, partition, &in, age) ? number + 1 : 0;
-    } else if (holds) {
+        return false;
+    }
+    if (holds) {
         end_forfeit(keeper, partition, &in);
     } else {
         take_mark(keeper, partition, &in);
     }
+    return holds;
 }
 
 /* --- status --- */

@@ -355,14 +355,13 @@ static bool is_repeat(const struct hr_cap_keeper *keeper, uint32_t partition, st
            (tag != TAG_BEGIN || hr_le_read_u64(&reader) == mark->log);
 }
 
-void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age,
+bool hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_age age,
                          struct hr_now now)
 {
     keeper->now = now;
     hr_cap_partition_sync(keeper, partition);
     if (message.bytes > 0 && message.at[0] == HR_CAP_RETURN_TAG) {
-        hr_cap_return_receive(keeper, partition, message, age);
-        return;
+        return hr_cap_return_receive(keeper, partition, message, age);
     }
     if (keeper->partitions.marks[partition].trust == HR_CAP_TRUST_FORMER) { /* the new holder's entries replace them */
         hr_cap_partition_distrust(keeper, partition);
@@ -373,4 +372,5 @@ void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struc
         !take(keeper, partition, message, age)) {
         hr_cap_partition_distrust(keeper, partition);
     }
+    return false;
 }
