@@ -789,3 +789,9 @@ printf '%s\n' "16000 9000 crash eu-3" "16000 5000 crash eu-1" "16000 5000 crash 
     "45000 3000 crash eu-2" >"$folder/schedule"
 "$chaos" sim --seed 1 --regions 2 --nodes 3 --lasts 60s --rps 50 --keys 1000 --flush 100ms --workers 1 --clocks right \
     --start 2026-01-10T12:00:00Z --quotas --layout single-owner --schedule "$folder/schedule"
+
+# A node starts with counters that it had handed over, and crashes as it gets them back. They must not undo a reset.
+printf '%s\n' "0 17164 downgrade eu-1" "16757 7691 stop eu-1" "23255 6952 stop eu-1" \
+    "30207 4373 crash eu on copy 35 sender" >"$folder/schedule"
+"$chaos" sim --seed 5100239 --regions 1 --nodes 3 --lasts 60s --rps 100 --keys 1000 --flush 1000ms --workers 1 \
+    --route 0 --clocks wrong --quotas --faults downgrade,transfers --operator --schedule "$folder/schedule"

@@ -220,6 +220,11 @@ static void drop_some(struct hr_handover *handover, struct hr_now now)
 
 void hr_handover_drop_leftovers(struct hr_handover *handover, struct hr_now now)
 {
+    /* Leftovers may be of any age. If a crash kept them under a map that moves their partition here, they would be
+     * merged, and undo every refund and reset since. So the store drops them at once. */
+    if (handover->hand.holdings->dropped > 0 && handover->hand.changes->has_store) {
+        handover->hand.changes->counters_due = now.steady + 1;
+    }
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         if (may_drop(handover, p) && !drop(handover, p, now)) {
             return; /* the ticks drop the rest */
