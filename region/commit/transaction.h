@@ -45,7 +45,7 @@ struct hr_txn_counter {
     bool is_owed;          /* its change is accepted, and goes into the journal */
     bool has_no_copy;      /* in the fallback: only its owner may know its count */
     bool seemed_alive;     /* in the fallback: a node that may know its count, at the last try */
-    uint64_t standby;      /* in the fallback: the standby that is asked, or the owner in its place; 0: none */
+    uint64_t consulted;    /* in the fallback: the standby that is asked, or the owner in its place; 0: none */
     struct hr_touch touch; /* its limit is valid while the transaction's `limits` is current */
     struct hr_held_row row;
 };
@@ -54,6 +54,17 @@ struct hr_txn_counter {
 #define HR_TXN_OWNERS_MAX 32U
 
 #define HR_TXN_NO_OWNER UINT8_MAX
+
+/* The state of a transaction's fallback (region/fallback/unavailable.h). */
+struct hr_txn_fallback {
+    hr_ns began_at;
+    enum hr_hold_verb verb;
+    uint32_t awaited_count; /* counters whose consulted member has not answered */
+    uint32_t tries;
+    bool was_admissible;    /* no owner had denied the request when the fallback began */
+    bool is_out_of_time;    /* a forwarded request, which cannot ask its standbys again */
+    bool is_denied_as_busy; /* only because the nodes that know a count are late */
+};
 
 struct hr_transaction {
     enum hr_txn_state state;
@@ -67,11 +78,6 @@ struct hr_transaction {
     uint64_t priority;
     hr_ns resume_at, resend_at;
     bool is_degraded;
-    enum hr_hold_verb fallback_verb;
-    bool was_admissible;    /* no owner had denied it when the fallback began */
-    bool is_out_of_time;    /* a forwarded request, which cannot ask its standbys again */
-    bool is_denied_as_busy; /* only because the nodes that know a count are late */
-    uint32_t standbys_awaited, standby_tries, storing_steps;
     bool is_changed;    /* an adjustment has changed a counter, in any attempt */
     bool counts_denial; /* a denial changes one of its counters */
     bool is_denied;     /* by a hot block, or by an earlier attempt that booked the denial */
@@ -84,10 +90,11 @@ struct hr_transaction {
     bool was_held_up;           /* an attempt met another hold, or an owner that waits for its store */
     bool has_met_store;         /* an owner has waited for its store, or for a recall */
     hr_ns began_at, asked_at;   /* asked_at: when this attempt sent HOLD to the other owners */
-    hr_ns fell_back_at;
+    struct hr_txn_fallback fallback;
     int64_t delay_ms;
     uint64_t journal_position; /* STORING: it waits for the changes up to here */
-    uint32_t next;             /* link of the done queue */
+    uint32_t storing_steps;
+    uint32_t next; /* link of the done queue */
     uint32_t owner_count, counter_count;
     struct hr_txn_owner owners[HR_TXN_OWNERS_MAX]; /* only the counted entries of both arrays are valid */
     struct hr_txn_counter counters[HR_TOUCHED_MAX];

@@ -21,7 +21,7 @@ static struct hr_counter name_of(const struct hr_txn_counter *counter)
 
 static bool is_awaited(const struct hr_txn_counter *counter)
 {
-    return counter->standby != 0 && !counter->has_row;
+    return counter->consulted != 0 && !counter->has_row;
 }
 
 /* 0: the place is not another member. */
@@ -47,10 +47,11 @@ static bool was_heard(const struct hr_unavailable *fallback, uint64_t member, hr
 static bool seems_alive(const struct hr_unavailable *fallback, const struct hr_txn_counter *counter, hr_ns now)
 {
     if (counter->has_no_copy) {
-        return was_heard(fallback, counter->standby, OVERDUE_NS, now);
+        return was_heard(fallback, counter->consulted, OVERDUE_NS, now);
     }
     const uint64_t standby = member_at(hr_standby_place(fallback->context, name_of(counter), now));
-    return was_heard(fallback, counter->standby, HR_HEARD_NS, now) || was_heard(fallback, standby, HR_HEARD_NS, now) ||
+    return was_heard(fallback, counter->consulted, HR_HEARD_NS, now) ||
+           was_heard(fallback, standby, HR_HEARD_NS, now) ||
            was_heard(fallback, owner_of(fallback, counter, now), HR_HEARD_NS, now);
 }
 
@@ -63,7 +64,7 @@ enum silence {
 static enum silence silence_of(const struct hr_unavailable *fallback, const struct hr_transaction *txn,
                                const struct hr_txn_counter *counter, hr_ns now)
 {
-    if (!is_awaited(counter) || !txn->was_admissible) {
+    if (!is_awaited(counter) || !txn->fallback.was_admissible) {
         return SILENCE_HARMLESS;
     }
     if (!seems_alive(fallback, counter, now)) { /* if that is new, this node may have stalled with heartbeats unread */
@@ -71,8 +72,8 @@ static enum silence silence_of(const struct hr_unavailable *fallback, const stru
     }
     /* The pause or crash of one node must not deny. So an owner without a copy is busy only if it has sent a heartbeat
      * after it must have got the fallback's request. */
-    const hr_ns since_receipt = now - txn->fell_back_at - fallback->context->config.deadline_ns;
-    const bool may_be_gone = counter->has_no_copy && !was_heard(fallback, counter->standby, since_receipt, now);
+    const hr_ns since_receipt = now - txn->fallback.began_at - fallback->context->config.deadline_ns;
+    const bool may_be_gone = counter->has_no_copy && !was_heard(fallback, counter->consulted, since_receipt, now);
     return may_be_gone ? SILENCE_UNCLEAR : SILENCE_BUSY;
 }
 
@@ -97,13 +98,13 @@ static void post(struct hr_unavailable *fallback, const struct hr_transaction *t
                                       .cost = txn->request.cost,
                                       .counter_count = 1,
                                       .counters = {name_of(&txn->counters[index])}};
-    hr_commit_send_hold(fallback->context, txn->counters[index].standby, HR_PEER_MESSAGE_STANDBY_HOLD, &hold);
+    hr_commit_send_hold(fallback->context, txn->counters[index].consulted, HR_PEER_MESSAGE_STANDBY_HOLD, &hold);
 }
 
 static void cancel(struct hr_unavailable *fallback, const struct hr_transaction *txn, uint32_t index)
 {
     const struct hr_txn_counter *counter = &txn->counters[index];
-    if (counter->standby != 0 && txn->fallback_verb == HR_HOLD_TAKE && (!counter->has_row || counter->is_owed)) {
+    if (counter->consulted != 0 && txn->fallback.verb == HR_HOLD_TAKE && (!counter->has_row || counter->is_owed)) {
         post(fallback, txn, index, HR_HOLD_REFUND);
     }
 }
@@ -113,10 +114,10 @@ static void replace_dead_standby(struct hr_unavailable *fallback, struct hr_tran
 {
     struct hr_txn_counter *counter = &txn->counters[index];
     const uint64_t owner = owner_of(fallback, counter, now);
-    if (txn->was_admissible && !was_heard(fallback, counter->standby, OVERDUE_NS, now) &&
+    if (txn->fallback.was_admissible && !was_heard(fallback, counter->consulted, OVERDUE_NS, now) &&
         was_heard(fallback, owner, OVERDUE_NS, now)) {
         cancel(fallback, txn, index);
-        counter->standby = owner;
+        counter->consulted = owner;
     }
 }
 
@@ -145,9 +146,9 @@ static void count_try(struct hr_unavailable *fallback, struct hr_transaction *tx
     const hr_ns wait = fallback->context->config.deadline_ns / TRIES;
     const hr_ns spare = (txn->request.expires_at - now) / 2;
     if (spare <= wait) {
-        txn->is_out_of_time = true;
-    } else if (txn->standby_tries < TRIES_MAX - TRIES || !has_silence(fallback, txn, SILENCE_UNCLEAR, now)) {
-        txn->standby_tries++;
+        txn->fallback.is_out_of_time = true;
+    } else if (txn->fallback.tries < TRIES_MAX - TRIES || !has_silence(fallback, txn, SILENCE_UNCLEAR, now)) {
+        txn->fallback.tries++;
     }
     txn->resend_at = now + hr_min(spare, wait);
     hr_commit_wake_by(fallback->context, txn->resend_at);
@@ -159,23 +160,23 @@ bool hr_unavailable_ask_again(struct hr_unavailable *fallback, struct hr_transac
     for (uint32_t i = 0; i < txn->counter_count; i++) {
         tries = hr_max(tries, tries_for(fallback, txn, &txn->counters[i], now));
     }
-    if (txn->standby_tries >= tries || txn->is_out_of_time) {
+    if (txn->fallback.tries >= tries || txn->fallback.is_out_of_time) {
         return false;
     }
 
-    const bool is_first_try = txn->standby_tries == 0;
+    const bool is_first_try = txn->fallback.tries == 0;
     count_try(fallback, txn, now);
     for (uint32_t i = 0; i < txn->counter_count; i++) {
         struct hr_txn_counter *counter = &txn->counters[i];
         if (!is_awaited(counter)) {
             continue;
         }
-        const uint64_t asked = counter->standby;
+        const uint64_t asked = counter->consulted;
         replace_dead_standby(fallback, txn, i, now);
         counter->seemed_alive = seems_alive(fallback, counter, now);
-        if (is_first_try || counter->standby != asked ||
-            hr_commit_may_resend(fallback->context, counter->standby, HR_PEER_MESSAGE_STANDBY_HOLD, now)) {
-            post(fallback, txn, i, txn->fallback_verb);
+        if (is_first_try || counter->consulted != asked ||
+            hr_commit_may_resend(fallback->context, counter->consulted, HR_PEER_MESSAGE_STANDBY_HOLD, now)) {
+            post(fallback, txn, i, txn->fallback.verb);
         }
     }
     return true;
@@ -186,13 +187,14 @@ static void turn_to_owner(const struct hr_unavailable *fallback, const struct hr
                           struct hr_txn_counter *counter, hr_ns now)
 {
     counter->has_no_copy = true;
-    counter->standby = txn->was_admissible && !hr_defect(BUSY_IS_DEAD) ? owner_of(fallback, counter, now) : 0;
+    counter->consulted =
+        txn->fallback.was_admissible && !hr_defect(BUSY_IS_DEAD) ? owner_of(fallback, counter, now) : 0;
 }
 
 static void choose_standby(const struct hr_unavailable *fallback, const struct hr_transaction *txn,
                            struct hr_txn_counter *counter, hr_ns now)
 {
-    counter->standby = 0;
+    counter->consulted = 0;
     counter->has_no_copy = counter->seemed_alive = false;
     if (counter->owner != HR_TXN_NO_OWNER || counter->is_done ||
         counter->touch.limit->on_unavailable != HR_UNAVAILABLE_LOCAL ||
@@ -203,7 +205,7 @@ static void choose_standby(const struct hr_unavailable *fallback, const struct h
     if (copy.kind == HR_PLACE_NOBODY) {
         turn_to_owner(fallback, txn, counter, now);
     } else {
-        counter->standby = member_at(copy);
+        counter->consulted = member_at(copy);
     }
 }
 
@@ -214,12 +216,12 @@ bool hr_unavailable_ask(struct hr_unavailable *fallback, struct hr_transaction *
     }
     hr_assert(txn->state == HR_TXN_ASKING);
     txn->state = HR_TXN_FALLING_BACK;
-    txn->fell_back_at = now;
-    txn->was_admissible = admits;
-    txn->fallback_verb = admits ? txn->request.verb : HR_HOLD_PEEK;
+    txn->fallback.began_at = now;
+    txn->fallback.was_admissible = admits;
+    txn->fallback.verb = admits ? txn->request.verb : HR_HOLD_PEEK;
     for (uint32_t i = 0; i < txn->counter_count; i++) {
         choose_standby(fallback, txn, &txn->counters[i], now);
-        txn->standbys_awaited += txn->counters[i].standby != 0;
+        txn->fallback.awaited_count += txn->counters[i].consulted != 0;
     }
     return hr_unavailable_ask_again(fallback, txn, now);
 }
@@ -229,31 +231,32 @@ bool hr_unavailable_note_answer(struct hr_unavailable *fallback, struct hr_trans
 {
     uint32_t index = (uint32_t)(held->serial % HR_TOUCHED_MAX);
     struct hr_txn_counter *counter = &txn->counters[index];
-    if (index >= txn->counter_count || counter->standby != from || counter->has_row) {
+    if (index >= txn->counter_count || counter->consulted != from || counter->has_row) {
         return true;
     }
     if (held->row_count == 1) {
         counter->row = held->rows[0];
         counter->has_row = true;
-        counter->is_owed = counter->row.allowed && !counter->row.asks_loan && txn->fallback_verb == HR_HOLD_TAKE;
+        counter->is_owed = counter->row.allowed && !counter->row.asks_loan && txn->fallback.verb == HR_HOLD_TAKE;
         txn->delay_ms = hr_max(held->delay_ms, txn->delay_ms);
     } else if (counter->has_no_copy || from == owner_of(fallback, counter, now)) {
-        counter->standby = 0; /* the owner does not know the count either */
+        counter->consulted = 0; /* the owner does not know the count either */
     } else {
         turn_to_owner(fallback, txn, counter, now);
     }
 
     if (is_awaited(counter)) {
-        post(fallback, txn, index, txn->fallback_verb);
+        post(fallback, txn, index, txn->fallback.verb);
         return true;
     }
-    return --txn->standbys_awaited > 0;
+    return --txn->fallback.awaited_count > 0;
 }
 
 bool hr_unavailable_needs_more_time(const struct hr_unavailable *fallback, const struct hr_transaction *txn, hr_ns now)
 {
-    return txn->is_out_of_time && (has_silence(fallback, txn, SILENCE_UNCLEAR, now) ||
-                                   (txn->standby_tries < TRIES && has_silence(fallback, txn, SILENCE_BUSY, now)));
+    return txn->fallback.is_out_of_time &&
+           (has_silence(fallback, txn, SILENCE_UNCLEAR, now) ||
+            (txn->fallback.tries < TRIES && has_silence(fallback, txn, SILENCE_BUSY, now)));
 }
 
 /* --- deciding --- */
@@ -280,7 +283,7 @@ static void deny_as_busy(struct hr_unavailable *fallback, struct hr_transaction 
 {
     struct hr_txn_counter *counter = &txn->counters[index];
     cancel(fallback, txn, index);
-    counter->standby = 0;
+    counter->consulted = 0;
     counter->has_row = true;
     counter->row = (struct hr_held_row){.retry_after_ms = HR_FALLBACK_RETRY_MS};
 }
@@ -291,7 +294,7 @@ static void decide_here(struct hr_unavailable *fallback, struct hr_transaction *
     struct hr_txn_counter *counter = &txn->counters[index];
     const struct hr_limit *limit = counter->touch.limit;
     cancel(fallback, txn, index); /* a standby that has not answered may still grant it */
-    counter->standby = 0;
+    counter->consulted = 0;
     counter->has_row = true;
     if (limit->on_unavailable == HR_UNAVAILABLE_ALLOW) {
         /* A quota is billed, so it counts what was admitted. */
@@ -329,7 +332,7 @@ bool hr_unavailable_decide(struct hr_unavailable *fallback, struct hr_transactio
         admits &= passes;
         limits_admit &= passes || is_busy;
     }
-    txn->is_denied_as_busy = limits_admit && !admits;
+    txn->fallback.is_denied_as_busy = limits_admit && !admits;
     return admits;
 }
 
