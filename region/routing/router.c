@@ -95,7 +95,7 @@ static bool take_many(struct hr_router *router, const struct hr_asker *asker, st
             return false;
         }
         job->gather = index;
-        job->needs_window = true;
+        job->window = HR_JOB_NEEDS_WINDOW;
         if (gather->last == HR_ROUTER_NONE) {
             gather->first = hr_job_index(router, job);
         } else {

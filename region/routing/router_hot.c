@@ -101,7 +101,7 @@ const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct 
 static bool is_in_flight(struct hr_router *router, uint64_t id)
 {
     const struct hr_job *job = hr_job_find(router, id);
-    return job != NULL && (job->state == HR_JOB_ASKING || job->state == HR_JOB_LOCAL || job->state == HR_JOB_PARKED);
+    return job != NULL && (job->state == HR_JOB_ASKING || hr_job_state_is_local(job->state));
 }
 
 /* Counts the job's demand for a remote counter. NULL: it cannot be hot, or has no slot. */

@@ -26,10 +26,12 @@ struct hr_job *hr_job_new(struct hr_router *router, enum hr_method method, const
         router->jobs[index].id = router->config.first_id / router->config.jobs_max * router->config.jobs_max + index;
     }
     struct hr_job *job = &router->jobs[index];
+    hr_assert(job->state == HR_JOB_FREE);
     uint64_t id = job->id + router->config.jobs_max;
     *job = (struct hr_job){
         .id = id, .method = method, .params = kept, .gather = HR_ROUTER_NONE, .next_part = HR_ROUTER_NONE};
     job->expires_at = INT64_MAX;
+    hr_job_move(job, HR_JOB_NEW);
     return job;
 }
 
@@ -38,10 +40,10 @@ void hr_job_free(struct hr_router *router, struct hr_job *job)
     hr_buffer_free(&router->buffers, &job->params);
     hr_buffer_free(&router->buffers, &job->answer);
     if (job->is_out) {
-        job->state = HR_JOB_OVER; /* next_message frees it */
+        hr_job_move(job, HR_JOB_OVER); /* next_message frees it */
         return;
     }
-    job->state = HR_JOB_FREE;
+    hr_job_move(job, HR_JOB_FREE);
     hr_slots_free(&router->slots, hr_job_index(router, job));
 }
 
@@ -54,7 +56,7 @@ struct hr_job *hr_job_find(struct hr_router *router, uint64_t id)
 struct hr_job *hr_job_find_local(const struct hr_router *router, uint64_t id)
 {
     struct hr_job *job = &router->jobs[id % router->config.jobs_max];
-    return job->id == id && (job->state == HR_JOB_LOCAL || job->state == HR_JOB_PARKED) ? job : NULL;
+    return job->id == id && hr_job_state_is_local(job->state) ? job : NULL;
 }
 
 void hr_job_push(struct hr_router *router, struct hr_job_list *list, struct hr_job *job)
@@ -82,7 +84,7 @@ struct hr_job *hr_job_pop(struct hr_router *router, struct hr_job_list *list)
 
 void hr_job_make_ready(struct hr_router *router, struct hr_job *job)
 {
-    job->state = HR_JOB_READY;
+    hr_job_move(job, HR_JOB_READY);
     hr_job_push(router, &router->ready, job);
 }
 
@@ -130,14 +132,14 @@ static bool is_denial(const struct hr_router *router, const struct hr_job *job)
 
 void hr_job_leave_window(struct hr_router *router, struct hr_job *job)
 {
-    if (!job->is_in_window) {
+    if (job->window != HR_JOB_IN_WINDOW) {
         return;
     }
     hr_assert(router->window.used > 0);
     if (!hr_defect(WINDOW_LEAKS) || !is_denial(router, job)) {
         router->window.used--;
     }
-    job->is_in_window = false;
+    job->window = HR_JOB_OUTSIDE_WINDOW;
 
     const uint32_t index = hr_job_index(router, job);
     if (!hr_fair_queue_is_in_flight(&router->queue, index)) {
@@ -197,8 +199,7 @@ void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const st
                           enum hr_call_verdict verdict)
 {
     static const struct hr_span no_room = {"RESOURCE_EXHAUSTED: no room for an answer", 41};
-    hr_assert(job->state != HR_JOB_ANSWERED && job->state != HR_JOB_OVER);
-    job->state = HR_JOB_ANSWERED;
+    hr_job_move(job, HR_JOB_ANSWERED);
     job->verdict = verdict;
     hr_buffer_free(&router->buffers, &job->params);
     hr_buffer_free(&router->buffers, &job->answer);
@@ -298,13 +299,14 @@ void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes,
     if (job == NULL) {
         return;
     }
-    if (job->hops > 0 && !job->is_coordinated && !router->config.is_one_process && !is_fault &&
+    const bool is_coordinated = job->state == HR_JOB_COORDINATING; /* the coordinator notes its own executions */
+    if (job->hops > 0 && !is_coordinated && !router->config.is_one_process && !is_fault &&
         (job->method == HR_METHOD_CHARGE || job->method == HR_METHOD_REFUND || job->method == HR_METHOD_REPORT ||
          hr_is_admission(bytes))) {
         hr_executed_note(hr_journal_executed(hr_holds_journal(router->config.holds)),
                          (struct hr_id128){job->origin, job->origin_id}, HR_EXECUTED, now);
     }
-    if (!is_fault && job->is_coordinated) { /* one that was decided here says nothing about other nodes */
+    if (!is_fault && is_coordinated) { /* one that was decided here says nothing about other nodes */
         hr_job_note_result(router, job, now);
     }
     hr_job_answer(router, job, bytes, is_fault ? HR_VERDICT_FAULT : HR_VERDICT_RESULT);
@@ -328,7 +330,7 @@ void hr_router_wait_for_store(struct hr_router *router, uint64_t id)
 {
     struct hr_job *job = hr_job_find_local(router, id);
     if (job != NULL && job->hops > 0) {
-        job->state = HR_JOB_PARKED;
+        hr_job_move(job, HR_JOB_PARKED);
         hr_router_wake_by(router, job->deadline);
     }
 }

@@ -71,12 +71,11 @@ bool hr_router_may_begin_check(const struct hr_router *router, const struct hr_f
 
 void hr_job_enter_window(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys)
 {
-    hr_assert(job->hops == 0 && !job->is_in_window && hr_call_window_has_room(&router->window));
+    hr_assert(job->hops == 0 && job->window != HR_JOB_IN_WINDOW && hr_call_window_has_room(&router->window));
     if (keys != NULL) {
         hr_fair_queue_pass(&router->queue, hr_job_index(router, job), keys);
     }
-    job->needs_window = false;
-    job->is_in_window = true;
+    job->window = HR_JOB_IN_WINDOW;
     router->window.used++;
 }
 
@@ -95,7 +94,7 @@ static hr_ns leaves_window_at(const struct hr_router *router, const struct hr_jo
 
 void hr_job_begin_timing(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
-    if (job->is_in_window && job->first_wait_ns == 0) {
+    if (job->window == HR_JOB_IN_WINDOW && job->first_wait_ns == 0) {
         job->began_at = now;
         job->first_wait_ns = job->deadline - now;
         router->window_wake_at = hr_min(router->window_wake_at, leaves_window_at(router, job));
@@ -144,11 +143,11 @@ bool hr_router_may_queue(const struct hr_router *router, const struct hr_fair_ke
 
 void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys, hr_ns now)
 {
-    hr_assert(job->hops == 0 && !job->is_in_window && job->deadline == 0);
+    hr_assert(job->hops == 0 && job->window != HR_JOB_IN_WINDOW && job->deadline == 0);
     if (router->queue.count == 0) {
         router->congested_until = 0;
     }
-    job->state = HR_JOB_QUEUED;
+    hr_job_move(job, HR_JOB_QUEUED);
     hr_fair_queue_push(&router->queue, hr_job_index(router, job), keys, now);
 }
 
@@ -246,9 +245,9 @@ bool hr_router_sheds(struct hr_router *router, const struct hr_prepared *counter
 void hr_router_await_coordinator(struct hr_router *router, uint64_t id, bool falls_back, hr_ns now)
 {
     struct hr_job *job = hr_job_find_local(router, id);
-    hr_assert(job != NULL && job->is_coordinated);
+    hr_assert(job != NULL && job->state == HR_JOB_COORDINATING);
     const bool is_check = job->method == HR_METHOD_CHECK;
-    job->state = HR_JOB_BLOCKED;
+    hr_job_move(job, HR_JOB_BLOCKED);
     job->may_be_refused = is_check && !falls_back;
     job->resume_at = now + (job->deadline - now) / 2;
     if (job->hops == 0) {
@@ -283,7 +282,7 @@ static void free_overdue_places(struct hr_router *router, hr_ns now)
     router->window_wake_at = INT64_MAX;
     for (uint32_t i = 0; i < router->slots.count; i++) {
         struct hr_job *job = &router->jobs[router->slots.order[i]];
-        if (!job->is_in_window || job->first_wait_ns == 0) {
+        if (job->window != HR_JOB_IN_WINDOW || job->first_wait_ns == 0) {
             continue;
         }
         if (now < leaves_window_at(router, job)) {

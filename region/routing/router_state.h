@@ -10,6 +10,7 @@
 #ifndef HR_REGION_ROUTING_ROUTER_STATE_H
 #define HR_REGION_ROUTING_ROUTER_STATE_H
 
+#include "base/assert.h"
 #include "base/slots.h"
 #include "limiter/fallback/anchor.h"
 #include "region/commit/recent.h"
@@ -18,6 +19,7 @@
 #include "region/routing/call_wire.h"
 #include "region/routing/fair_queue.h"
 #include "region/routing/heavy_share.h"
+#include "region/routing/job_state.h"
 #include "region/routing/route.h"
 #include "region/routing/router.h"
 #include "region/routing/silent_node.h"
@@ -28,31 +30,23 @@
 
 #define HR_ROUTER_NONE UINT32_MAX
 
-enum hr_job_state {
-    HR_JOB_FREE,
-    HR_JOB_QUEUED,
-    HR_JOB_READY,
-    HR_JOB_DEFERRED,
-    HR_JOB_BLOCKED,
-    HR_JOB_LOCAL,
-    HR_JOB_PARKED, /* like LOCAL, for a remote job that waits for the store under its deadline */
-    HR_JOB_ASKING,
-    HR_JOB_ANSWERED,
-    HR_JOB_OVER
+/* A job's relation to the call window. It is independent of the state: an overdue job may leave the window in any. */
+enum hr_job_window {
+    HR_JOB_OUTSIDE_WINDOW,
+    HR_JOB_NEEDS_WINDOW, /* a part of a check_many that has not been in the window yet */
+    HR_JOB_IN_WINDOW,
 };
 
 /* A request in flight: a client's, a part of a client's check_many, or another node's (a remote job). */
 struct hr_job {
-    enum hr_job_state state;
+    enum hr_job_state state; /* only hr_job_move changes it */
+    enum hr_job_window window;
     uint64_t id; /* unique for each use of the entry; modulo jobs_max it is the index */
     enum hr_method method;
     uint8_t hops; /* how often it was sent to get here; 0: a client's */
     enum hr_call_verdict verdict;
-    bool is_out;
-    bool needs_window; /* a part of a check_many that has not had a place in the window yet */
-    bool is_in_window;
+    bool is_out;          /* an outgoing list links it; a client's job may move on meanwhile */
     bool may_be_refused;  /* BLOCKED: for overload, at resume_at */
-    bool is_coordinated;  /* LOCAL: the coordinator has it, and notes its execution */
     bool takes_compact;   /* remote: as in hr_wire_call */
     bool has_looked_back; /* for its id, at its earlier anchor */
     bool asks_standby;    /* ASKING: in place of the anchor's owner */
@@ -74,6 +68,12 @@ struct hr_job {
     struct hr_denial denial;       /* while it waits for holds */
     struct hr_decoded_check known; /* valid if counters.is_known */
 };
+
+static inline void hr_job_move(struct hr_job *job, enum hr_job_state to)
+{
+    hr_assert(hr_job_may_move(job->state, to));
+    job->state = to;
+}
 
 /* The member that this worker has found silent, and routes the job around; 0: none. */
 static inline uint64_t hr_job_silent_member(const struct hr_job *job)
@@ -145,7 +145,7 @@ void hr_job_free(struct hr_router *router, struct hr_job *job);
 /* NULL: the job is over. */
 struct hr_job *hr_job_find(struct hr_router *router, uint64_t id);
 
-/* NULL: the job is neither LOCAL nor PARKED. */
+/* NULL: the job is over, or neither the shard nor the coordinator has it. */
 struct hr_job *hr_job_find_local(const struct hr_router *router, uint64_t id);
 uint32_t hr_job_index(const struct hr_router *router, const struct hr_job *job);
 
