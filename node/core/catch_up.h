@@ -15,6 +15,8 @@
 
 #include "node/core/core.h"
 
+struct hr_node_state;
+
 struct hr_catch_up {
     bool is_current; /* it has caught up, and has had a majority ever since */
     bool has_served;
@@ -32,8 +34,8 @@ struct hr_catch_up {
 };
 
 /* Call before each tick of the ownership. */
-void hr_catch_up_tick(struct hr_core *first, hr_ns now);
+void hr_catch_up_tick(struct hr_node_state *node, hr_ns now);
 
-void hr_catch_up_receive(struct hr_core *first, uint32_t member, struct hr_span body);
+void hr_catch_up_receive(struct hr_node_state *node, uint32_t member, struct hr_span body);
 
 #endif

@@ -12,7 +12,9 @@ enum hr_err hr_core_load(struct hr_core *core, const struct hr_limit_set *set, s
     enum hr_err err = hr_shard_load(core->shard, set, now);
     if (err == HR_OK) {
         hr_signal_exchange_reset(&core->signals);
-        core->list_exchange.is_expected = set->policy != NULL && set->policy->list_count > 0;
+    }
+    if (err == HR_OK && hr_core_is_first(core)) {
+        hr_node_to_change(core)->list_exchange.is_expected = set->policy != NULL && set->policy->list_count > 0;
     }
     if (err == HR_OK && core->router != NULL) {
         hr_router_note_limits(core->router, now.steady);
@@ -21,9 +23,9 @@ enum hr_err hr_core_load(struct hr_core *core, const struct hr_limit_set *set, s
         hr_holder_return_all(&core->hot->holder, now.steady);
     }
     if (err == HR_OK && core->caps != NULL) {
-        if (core->first == core) {
+        if (hr_core_is_first(core)) {
             hr_cap_keeper_load(core->caps, set, now);
-            hr_loose_load(core->loose, set);
+            hr_loose_load(hr_node_to_change(core)->loose, set);
         }
         hr_limiter_invalidate_allocations(core->limiter); /* they were sized under the old limits */
     }
@@ -32,40 +34,41 @@ enum hr_err hr_core_load(struct hr_core *core, const struct hr_limit_set *set, s
 
 struct hr_replicated_entry_version hr_core_next_version(const struct hr_core *core, struct hr_now now)
 {
-    return hr_replicated_map_next_version(&core->replicated_map, now);
+    return hr_replicated_map_next_version(&hr_node_of(core)->replicated_map, now);
 }
 
 const struct hr_replicated_map *hr_core_map(const struct hr_core *core)
 {
-    return &core->replicated_map;
+    return &hr_node_of(core)->replicated_map;
 }
 
 enum hr_err hr_core_write_map_entry(struct hr_core *core, struct hr_span name, struct hr_span value,
                                     struct hr_replicated_entry_version version)
 {
-    return hr_replicated_map_write(&core->replicated_map, name, value, version, core->members, &core->outbox);
+    return hr_replicated_map_write(&hr_node_to_change(core)->replicated_map, name, value, version, core->members,
+                                   &core->outbox);
 }
 
 enum hr_err hr_core_restore_map_entry(struct hr_core *core, struct hr_span name, struct hr_span value,
                                       struct hr_replicated_entry_version version)
 {
-    return hr_replicated_map_restore(&core->replicated_map, name, value, version);
+    return hr_replicated_map_restore(&hr_node_to_change(core)->replicated_map, name, value, version);
 }
 
 bool hr_core_find_map_entry(const struct hr_core *core, struct hr_span name, struct hr_span *ret_value)
 {
-    return hr_replicated_map_find(&core->replicated_map, name, ret_value);
+    return hr_replicated_map_find(&hr_node_of(core)->replicated_map, name, ret_value);
 }
 
 bool hr_core_has_map_entry(const struct hr_core *core)
 {
-    return hr_replicated_map_has_change(&core->replicated_map);
+    return hr_core_is_first(core) && hr_replicated_map_has_change(&hr_node_of(core)->replicated_map);
 }
 
 bool hr_core_next_map_entry(struct hr_core *core, struct hr_span *ret_name, struct hr_span *ret_value,
                             struct hr_replicated_entry_version *ret_version)
 {
-    while (hr_replicated_map_next_change(&core->replicated_map, ret_name, ret_value, ret_version)) {
+    while (hr_replicated_map_next_change(&hr_node_to_change(core)->replicated_map, ret_name, ret_value, ret_version)) {
         if (ret_name->at[0] != HR_CAP_MAP_ENTRY_MARK) {
             return true;
         }
@@ -83,15 +86,15 @@ bool hr_core_is_quiet(const struct hr_core *core, struct hr_now now)
 
 struct hr_override_table *hr_core_overrides(struct hr_core *core)
 {
-    return &core->first->overrides;
+    return &hr_node_to_change(hr_node_of(core)->first)->overrides;
 }
 
 void hr_core_note_overrides(struct hr_core *core)
 {
-    struct hr_core *first = core->first;
-    bool is_first_entry = first->live->overrides == NULL && first->overrides.table.count > 0;
-    for (uint32_t i = 0; is_first_entry && i < first->slice.count; i++) {
-        hr_limiter_use_overrides(first->limiters[i], &first->overrides);
+    struct hr_node_state *node = hr_node_to_change(hr_node_of(core)->first);
+    bool is_first_entry = node->first->live->overrides == NULL && node->overrides.table.count > 0;
+    for (uint32_t i = 0; is_first_entry && i < node->worker_count; i++) {
+        hr_limiter_use_overrides(node->limiters[i], &node->overrides);
     }
 }
 
@@ -118,7 +121,7 @@ void hr_core_set_gauge(struct hr_core *first, uint32_t gauge, int64_t value, str
     struct hr_signal_states *signals = &first->live->signals;
     hr_signals_set(signals, gauge, value, now);
     for (uint32_t worker = 1; worker < first->slice.count; worker++) {
-        hr_signals_merge(&first->all[worker]->live->signals, gauge, signals->all[gauge].change);
+        hr_signals_merge(&hr_node_of(first)->cores[worker]->live->signals, gauge, signals->all[gauge].change);
     }
 }
 
@@ -131,8 +134,9 @@ struct hr_report_counts hr_core_breaker_counts(const struct hr_core *first, uint
 
 void hr_core_set_handler(struct hr_core *first, enum hr_peer_message_kind kind, hr_core_handler *handler, void *user)
 {
-    first->handlers[kind].handle = handler;
-    first->handlers[kind].user = user;
+    struct hr_node_state *node = hr_node_to_change(first);
+    node->handlers[kind].handle = handler;
+    node->handlers[kind].user = user;
 }
 
 void hr_core_send_for_driver(struct hr_core *first, enum hr_peer_message_kind kind, uint64_t to, struct hr_span body)
@@ -142,27 +146,28 @@ void hr_core_send_for_driver(struct hr_core *first, enum hr_peer_message_kind ki
 
 void hr_core_set_newest_limits(struct hr_core *first, uint64_t digest, hr_ns now)
 {
-    hr_reload_barrier_set(&first->reload_barrier, digest, now);
+    hr_reload_barrier_set(&hr_node_to_change(first)->reload_barrier, digest, now);
 }
 
 const struct hr_member *hr_core_await_limits(struct hr_core *first, hr_ns now)
 {
-    return hr_reload_barrier_poll(&first->reload_barrier, first->members, &first->outbox, now);
+    return hr_reload_barrier_poll(&hr_node_to_change(first)->reload_barrier, first->members, &first->outbox, now);
 }
 
 /* --- operator commands --- */
 
 enum hr_err hr_core_forget(struct hr_core *core, struct hr_span region, struct hr_span name, struct hr_now now)
 {
+    struct hr_node_state *node = hr_node_to_change(core);
     if (core->is_alone) {
         return HR_E_NOT_FOUND;
     }
     const uint64_t id = hr_member_id(region, name);
     const uint32_t member = hr_members_find(core->members, id);
     const bool was_dead = member != HR_MEMBER_NONE && core->members->all[member].state == HR_MEMBER_DEAD;
-    enum hr_err err = hr_swim_forget(core->swim, region, name, now.steady);
-    hr_core_note_members(core, now.steady);
-    const bool is_lost = (err == HR_OK || err == HR_E_NOT_FOUND) && hr_core_write_off(core, region, id, was_dead);
+    enum hr_err err = hr_swim_forget(node->swim, region, name, now.steady);
+    hr_node_note_members(node, now.steady);
+    const bool is_lost = (err == HR_OK || err == HR_E_NOT_FOUND) && hr_node_write_off(node, region, id, was_dead);
     return is_lost ? HR_OK : err;
 }
 
@@ -184,7 +189,7 @@ struct hr_cap_keeper *hr_core_caps(const struct hr_core *core)
 
 const struct hr_loose *hr_core_loose(const struct hr_core *core)
 {
-    return core->loose;
+    return hr_core_is_first(core) ? hr_node_of(core)->loose : NULL;
 }
 
 struct hr_shard *hr_core_shard(struct hr_core *core)
@@ -199,12 +204,12 @@ const struct hr_members *hr_core_members(const struct hr_core *core)
 
 struct hr_swim *hr_core_swim(struct hr_core *core)
 {
-    return core->swim;
+    return hr_node_of(core)->swim;
 }
 
 const struct hr_detours *hr_core_detours(const struct hr_core *first)
 {
-    return first->detours;
+    return hr_node_of(first)->detours;
 }
 
 const struct hr_ownership *hr_core_ownership(const struct hr_core *core)
@@ -237,5 +242,5 @@ struct hr_hot_counts hr_core_hot_counts(const struct hr_core *core)
 
 uint64_t hr_core_refused(const struct hr_core *core, enum hr_refusal reason)
 {
-    return core->envelope.refused[reason] + core->refused[reason];
+    return core->envelope.refused[reason] + (hr_core_is_first(core) ? hr_node_of(core)->refused[reason] : 0);
 }

@@ -7,9 +7,9 @@
  * A standalone node sends no messages to other nodes. With one worker, its requests go straight to the shard.
  *
  * A node may consist of several cores, one per worker thread. Each owns a slice of the node's partitions
- * (region/slice.h), and they exchange messages. The first core holds the node-wide state: members, ownership, the
- * replicated map and caps. The others only read it, so the driver pauses them while the first core changes it. See
- * hr_core_tick_region.
+ * (region/slice.h), and they exchange messages. They share the node's state (node_state.h): members, ownership, the
+ * replicated map and caps. The first core does the node-wide work. The others only read that state, so the driver
+ * pauses them while the first core changes it. See hr_core_tick_region.
  *
  * Thread: one at a time. Memory: handed in, hr_core_bytes(); no heap. Time: supplied. */
 #ifndef HR_NODE_CORE_CORE_H
@@ -217,7 +217,7 @@ HR_MUST enum hr_err hr_core_restore_ownership(struct hr_core *core, const struct
 HR_MUST enum hr_err hr_core_restore_cap(struct hr_core *core, const struct hr_record *record, struct hr_now now);
 
 /* Limits put or deleted at run time, replicated to every node (gossip/sync/replicated_map.h). Local writes are sent to
- * the other nodes; their writes come out of hr_core_next_map_entry. */
+ * the other nodes; their writes come out of hr_core_next_map_entry. All but has_map_entry are for the first core. */
 struct hr_replicated_entry_version hr_core_next_version(const struct hr_core *core, struct hr_now now);
 const struct hr_replicated_map *hr_core_map(const struct hr_core *core);
 HR_MUST enum hr_err hr_core_write_map_entry(struct hr_core *core, struct hr_span name, struct hr_span value,

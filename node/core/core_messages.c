@@ -19,25 +19,26 @@ static uint32_t find_node(struct hr_core *core, uint64_t worker)
 
 /* --- receiving --- */
 
-static void receive_swim(struct hr_core *core, uint64_t from, struct hr_span body, hr_ns now)
+static void receive_swim(struct hr_node_state *node, uint64_t from, struct hr_span body, hr_ns now)
 {
-    hr_swim_receive(core->swim, from, body, now);
-    hr_core_note_members(core, now);
+    hr_swim_receive(node->swim, from, body, now);
+    hr_node_note_members(node, now);
 }
 
 /* Partitions will follow, and must not be served under outdated or unchecked limits. */
-static void receive_ownership(struct hr_core *core, const struct hr_opened *message, uint32_t member, struct hr_now now)
+static void receive_ownership(struct hr_node_state *node, const struct hr_opened *message, uint32_t member,
+                              struct hr_now now)
 {
-    hr_replicated_map_catch_up(&core->replicated_map, message->from, &core->outbox);
-    if (hr_placement_check_admits(core, member)) {
-        hr_core_replicate_batches(core, now);
-        hr_ownership_receive(core->ownership, message->kind, member, message->body, now);
-        hr_core_store_arrivals(core, now.steady);
-        hr_core_update_estimates(core, now);
-        if (core->caps != NULL) {
-            hr_cap_keeper_follow_timeline(core->caps, now);
+    hr_replicated_map_catch_up(&node->replicated_map, message->from, node->outbox);
+    if (hr_placement_check_admits(node, member)) {
+        hr_node_replicate_batches(node, now);
+        hr_ownership_receive(node->ownership, message->kind, member, message->body, now);
+        hr_node_store_arrivals(node, now.steady);
+        hr_node_update_estimates(node, now);
+        if (node->caps != NULL) {
+            hr_cap_keeper_follow_timeline(node->caps, now);
         }
-        hr_core_replicate_batches(core, now);
+        hr_node_replicate_batches(node, now);
     }
 }
 
@@ -50,15 +51,16 @@ static void receive_hot(struct hr_core *core, uint64_t from, struct hr_span body
 }
 
 /* A node that is configured with one region has no global caps. */
-static void receive_global(struct hr_core *core, const struct hr_opened *message, uint32_t member, struct hr_now now)
+static void receive_global(struct hr_node_state *node, const struct hr_opened *message, uint32_t member,
+                           struct hr_now now)
 {
-    if (core->caps == NULL) {
+    if (node->caps == NULL) {
         return;
     }
     if (message->kind == HR_PEER_MESSAGE_CAPS) {
-        hr_cap_keeper_receive(core->caps, message->from, message->body, now);
-    } else if (hr_loose_receive(core->loose, member, message, now)) {
-        hr_shard_note_change(core->shard, now.steady);
+        hr_cap_keeper_receive(node->caps, message->from, message->body, now);
+    } else if (hr_loose_receive(node->loose, member, message, now)) {
+        hr_shard_note_change(node->first->shard, now.steady);
     }
 }
 
@@ -68,34 +70,34 @@ static void receive_holds(struct hr_core *core, const struct hr_opened *message,
     hr_shard_note_change(core->shard, now.steady);
 }
 
-static void pass_to_driver(struct hr_core *core, const struct hr_opened *message, struct hr_now now)
+static void pass_to_driver(struct hr_node_state *node, const struct hr_opened *message, struct hr_now now)
 {
-    if (core->handlers[message->kind].handle != NULL) {
-        core->handlers[message->kind].handle(core->handlers[message->kind].user, message->from, message->body, now);
+    if (node->handlers[message->kind].handle != NULL) {
+        node->handlers[message->kind].handle(node->handlers[message->kind].user, message->from, message->body, now);
     }
 }
 
-static void receive_table(struct hr_core *core, const struct hr_opened *message, struct hr_now now)
+static void receive_table(struct hr_node_state *node, const struct hr_opened *message, struct hr_now now)
 {
     if (message->kind == HR_PEER_MESSAGE_CATALOG) {
-        hr_replicated_map_receive(&core->replicated_map, message->from, message->body, &core->outbox);
+        hr_replicated_map_receive(&node->replicated_map, message->from, message->body, node->outbox);
         return;
     }
     if (message->kind == HR_PEER_MESSAGE_MARKS) {
-        hr_table_exchange_receive(&core->mark_exchange, message->from, message->body, now.wall);
-        hr_core_update_estimates(core, now);
+        hr_table_exchange_receive(&node->mark_exchange, message->from, message->body, now.wall);
+        hr_node_update_estimates(node, now);
         return;
     }
     bool is_lists = message->kind == HR_PEER_MESSAGE_LISTS;
-    hr_table_exchange_receive(is_lists ? &core->list_exchange : &core->override_exchange, message->from, message->body,
-                              hr_core_expiry_time(core, now));
-    hr_core_note_overrides(core);
+    hr_table_exchange_receive(is_lists ? &node->list_exchange : &node->override_exchange, message->from, message->body,
+                              hr_core_expiry_time(node->first, now));
+    hr_core_note_overrides(node->first);
 }
 
 static void receive_from_worker(struct hr_core *core, const struct hr_opened *message, struct hr_now now)
 {
     if (message->kind == HR_PEER_MESSAGE_NUDGE) {
-        core->is_nudged = true;
+        hr_core_note_nudge(core);
     } else if (message->kind == HR_PEER_MESSAGE_CROSS_SHARD) {
         hr_core_run_cross_shard(core, (uint32_t)(message->from - core->node), message->body, now);
     } else {
@@ -104,14 +106,14 @@ static void receive_from_worker(struct hr_core *core, const struct hr_opened *me
 }
 
 /* The messages with which nodes compare their limits and run-time changes. */
-static void receive_comparison(struct hr_core *core, const struct hr_opened *message, uint32_t member, hr_ns now)
+static void receive_comparison(struct hr_node_state *node, const struct hr_opened *message, uint32_t member, hr_ns now)
 {
     if (message->kind == HR_PEER_MESSAGE_RELOAD) {
-        hr_reload_barrier_receive(&core->reload_barrier, core->members, &core->outbox, member, message->body);
+        hr_reload_barrier_receive(&node->reload_barrier, node->members, node->outbox, member, message->body);
     } else if (message->kind == HR_PEER_MESSAGE_PLACEMENT) {
-        hr_placement_check_receive(core, member, message->body, now);
+        hr_placement_check_receive(node, member, message->body, now);
     } else {
-        hr_catch_up_receive(core, member, message->body);
+        hr_catch_up_receive(node, member, message->body);
     }
 }
 
@@ -123,14 +125,14 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
     const struct hr_span body = message->body;
     switch (message->kind) {
     case HR_PEER_MESSAGE_SWIM:
-        receive_swim(core, from, body, now.steady);
+        receive_swim(hr_node_to_change(core), from, body, now.steady);
         break;
     case HR_PEER_MESSAGE_HEARTBEAT:
     case HR_PEER_MESSAGE_STREAM:
     case HR_PEER_MESSAGE_OWNERSHIP:
     case HR_PEER_MESSAGE_CLOCK:
     case HR_PEER_MESSAGE_RELAY:
-        receive_ownership(core, message, member, now);
+        receive_ownership(hr_node_to_change(core), message, member, now);
         break;
     case HR_PEER_MESSAGE_REMOTE_CLOCK:
         hr_ownership_receive_remote_clock(core->ownership, member, body, now.steady);
@@ -157,13 +159,13 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
         break;
     case HR_PEER_MESSAGE_CAPS:
     case HR_PEER_MESSAGE_USAGE:
-        receive_global(core, message, member, now);
+        receive_global(hr_node_to_change(core), message, member, now);
         break;
     case HR_PEER_MESSAGE_CATALOG:
     case HR_PEER_MESSAGE_LISTS:
     case HR_PEER_MESSAGE_OVERRIDES:
     case HR_PEER_MESSAGE_MARKS:
-        receive_table(core, message, now);
+        receive_table(hr_node_to_change(core), message, now);
         break;
     case HR_PEER_MESSAGE_SIGNALS:
         hr_signal_exchange_receive(&core->signals, from, body, now.steady);
@@ -171,16 +173,16 @@ static void dispatch(struct hr_core *core, const struct hr_opened *message, uint
     case HR_PEER_MESSAGE_RELOAD:
     case HR_PEER_MESSAGE_PLACEMENT:
     case HR_PEER_MESSAGE_CATCH_UP:
-        receive_comparison(core, message, member, now.steady);
+        receive_comparison(hr_node_to_change(core), message, member, now.steady);
         break;
     case HR_PEER_MESSAGE_BACKUP:
-        hr_backup_receive(core, from, body, now);
+        hr_backup_receive(hr_node_to_change(core), from, body, now);
         break;
     case HR_PEER_MESSAGE_ACTIVITY:
     case HR_PEER_MESSAGE_UNUSED:
     case HR_PEER_MESSAGE_DRIFT:
     case HR_PEER_MESSAGE_SEARCH:
-        pass_to_driver(core, message, now);
+        pass_to_driver(hr_node_to_change(core), message, now);
         break;
     case HR_PEER_MESSAGE_DETOUR: /* hr_core_receive has unwrapped it, and no detour carries another */
         break;
@@ -216,7 +218,7 @@ uint32_t hr_core_worker_for(const struct hr_core *core, struct hr_span packet, b
 /* The packet that a detour brings is checked like any other, but is no sign that its sender's own link works. */
 static void receive_detour(struct hr_core *core, uint32_t relay, struct hr_span body, struct hr_now now)
 {
-    const struct hr_span packet = hr_detours_receive(core->detours, relay, body, now.steady);
+    const struct hr_span packet = hr_detours_receive(hr_node_to_change(core)->detours, relay, body, now.steady);
     struct hr_opened message;
     if (packet.bytes == 0 || hr_envelope_open(&core->envelope, packet, &message) != HR_REFUSED_NOT) {
         return;
@@ -228,19 +230,28 @@ static void receive_detour(struct hr_core *core, uint32_t relay, struct hr_span 
 }
 
 /* The heartbeats of loose caps and the clocks of regions both return a reading of this node's steady clock. */
-static void note_round_trip(struct hr_core *core, uint32_t member, const struct hr_opened *message, hr_ns now)
+static void note_round_trip(struct hr_node_state *node, uint32_t member, const struct hr_opened *message, hr_ns now)
 {
     if (message->kind == HR_PEER_MESSAGE_USAGE) {
         struct hr_le_reader in = hr_le_reader_of(message->body);
         struct hr_loose_head head;
         if (hr_loose_read_head(&in, &head) && head.echo != 0 && head.echo <= now) {
-            hr_detours_note_round_trip(core->detours, member, now - head.echo - head.held_ns);
+            hr_detours_note_round_trip(node->detours, member, now - head.echo - head.held_ns);
         }
     } else if (message->kind == HR_PEER_MESSAGE_REMOTE_CLOCK) {
         struct hr_remote_clock_message clock;
         if (hr_remote_clock_message_decode(message->body, &clock) == HR_OK && clock.echo != 0) {
-            hr_detours_note_round_trip(core->detours, member, now - clock.echo);
+            hr_detours_note_round_trip(node->detours, member, now - clock.echo);
         }
+    }
+}
+
+/* A packet to the first seed that comes back shows that this node is that seed. */
+static void note_returned(struct hr_core *core)
+{
+    const uint64_t returned = core->envelope.returned;
+    if (hr_core_is_first(core) && returned != 0 && returned == hr_node_of(core)->first_seed_sequence) {
+        hr_node_to_change(core)->has_reached_self = true;
     }
 }
 
@@ -254,11 +265,11 @@ uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_
     struct hr_opened message;
     core->now = now;
     if (core->is_alone || hr_envelope_open(&core->envelope, packet, &message) != HR_REFUSED_NOT) {
-        core->has_reached_self |= core->envelope.returned != 0 && core->envelope.returned == core->first_seed_sequence;
+        note_returned(core);
         return HR_MEMBER_NONE;
     }
     const struct hr_peer_message_info *info = hr_peer_message_info(message.kind);
-    if (info->receiver == HR_RECEIVER_NODE && core->first != core) {
+    if (info->receiver == HR_RECEIVER_NODE && !hr_core_is_first(core)) {
         return HR_MEMBER_NONE;
     }
     uint32_t member = find_node(core, message.from);
@@ -266,8 +277,8 @@ uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_
         return member;
     }
     if (info->channel == HR_CHANNEL_GOSSIP && member != HR_MEMBER_NONE) {
-        note_round_trip(core, member, &message, now.steady);
-        hr_detours_heard(core->detours, member, &message, now.steady);
+        note_round_trip(hr_node_to_change(core), member, &message, now.steady);
+        hr_detours_heard(hr_node_to_change(core)->detours, member, &message, now.steady);
     }
     if (is_answer(message.kind) && member != HR_MEMBER_NONE) {
         core->answered_at[member] = now.steady;
@@ -301,8 +312,9 @@ static bool address_message(struct hr_core *core, const struct hr_peer_message *
     packet->member = message->to == 0 ? HR_MEMBER_NONE : find_node(core, message->to);
     if (packet->member == HR_MEMBER_NONE) {
         packet->address = message->address;
-        if (message->to == 0 && hr_swim_is_first_seed(core->swim, message->address)) {
-            core->first_seed_sequence = core->envelope.sent_to_anyone;
+        if (message->to == 0 && hr_core_is_first(core) &&
+            hr_swim_is_first_seed(hr_node_of(core)->swim, message->address)) {
+            hr_node_to_change(core)->first_seed_sequence = core->envelope.sent_to_anyone;
         }
         return message->address.bytes > 0;
     }
@@ -357,8 +369,8 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
                 core->has_sent_work |=
                     message.kind == HR_PEER_MESSAGE_STREAM ||
                     (info->receiver == HR_RECEIVER_WORKER && message.kind != HR_PEER_MESSAGE_SIGNALS);
-            } else if (core->detours != NULL && ret_packet->member != HR_MEMBER_NONE) {
-                hr_detours_sent(core->detours, ret_packet->member, ret_packet->bytes, now.steady);
+            } else if (hr_core_is_first(core) && !core->is_alone && ret_packet->member != HR_MEMBER_NONE) {
+                hr_detours_sent(hr_node_to_change(core)->detours, ret_packet->member, ret_packet->bytes, now.steady);
             }
             return true;
         }
@@ -388,7 +400,7 @@ static void deliver_messages(struct hr_core *from, struct hr_core *to, struct hr
 
 bool hr_core_visit(struct hr_core *core, uint32_t worker, struct hr_now now)
 {
-    struct hr_core *host = core->first->all[worker];
+    struct hr_core *host = hr_node_of(core)->cores[worker];
     deliver_messages(core, host, now);
     deliver_messages(host, core, now);
     return host->cross_shard.done_count > 0 || hr_cross_shard_has_message(&host->cross_shard) ||

@@ -123,7 +123,7 @@ void hr_core_pack_placement(struct hr_core *core, const struct hr_call *call, hr
         return;
     }
     hr_pack_result_head(out, call->msgid);
-    if (core->is_alone || core->hides_placement) {
+    if (core->is_alone || hr_node_of(core)->hides_placement) {
         hr_pack_map(out, 0);
         return;
     }

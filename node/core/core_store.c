@@ -7,14 +7,14 @@
 #define CAPS_TICKET (UINT64_C(1) << (HR_CORE_TICKET_BITS - 2))
 
 /* The flush interval of a node that receives partitions or is stopping. The latter stays for ten of these at least
- * (hr_core_may_stop). */
+ * (hr_node_may_stop). */
 #define HURRIED_FLUSH_NS (5 * HR_NS_PER_MS)
 
 /* Wakes a core of this node. The first core then also runs its node-wide work. */
 static void nudge(struct hr_core *core, uint32_t worker)
 {
     if (worker == core->slice.number) {
-        core->is_nudged = true;
+        hr_core_note_nudge(core);
     } else {
         /* If the outbox is full, the next tick does the work. */
         hr_outbox_send(&core->outbox, HR_PEER_MESSAGE_NUDGE, core->node + worker, HR_SPAN(""));
@@ -22,109 +22,106 @@ static void nudge(struct hr_core *core, uint32_t worker)
 }
 
 /* Starts the replication of a worker's batch if it is new, and wakes the worker once the standbys have it. */
-static void replicate_batch(struct hr_core *core, uint32_t worker, struct hr_now now)
+static void replicate_batch(struct hr_node_state *node, uint32_t worker, struct hr_now now)
 {
-    struct hr_core_store *store = &core->all[worker]->store;
+    struct hr_core_store *store = &node->cores[worker]->store;
     if (store->is_replica_new) {
         hr_assert(store->ticket != 0);
         store->is_replica_new = false;
-        hr_ownership_copy(core->ownership, worker, store->replicating, store->ticket, now);
+        hr_ownership_copy(node->ownership, worker, store->replicating, store->ticket, now);
     }
-    if (hr_ownership_copied(core->ownership, worker, store->ticket)) {
+    if (hr_ownership_copied(node->ownership, worker, store->ticket)) {
         store->replicating = NULL;
-        if (core->slice.count > 1) { /* a single core finishes it in the tick that follows */
-            nudge(core, worker);
+        if (node->worker_count > 1) { /* a single core finishes it in the tick that follows */
+            nudge(node->first, worker);
         }
     }
 }
 
-void hr_core_replicate_batches(struct hr_core *core, struct hr_now now)
+void hr_node_replicate_batches(struct hr_node_state *node, struct hr_now now)
 {
     uint32_t worker = 0;
-    hr_assert(core->first == core);
     do {
-        if (core->all[worker]->store.replicating != NULL) { /* rarely true */
-            replicate_batch(core, worker, now);
+        if (node->cores[worker]->store.replicating != NULL) { /* rarely true */
+            replicate_batch(node, worker, now);
         }
-    } while (++worker < core->slice.count);
+    } while (++worker < node->worker_count);
 }
 
-void hr_core_hurry_flushes(struct hr_core *first, hr_ns now)
+void hr_node_hurry_flushes(struct hr_node_state *node, hr_ns now)
 {
-    hr_assert(first->first == first);
-    for (uint32_t worker = 0; worker < first->slice.count; worker++) {
-        if (hr_shard_flush_by(first->all[worker]->shard, now + HURRIED_FLUSH_NS)) {
-            nudge(first, worker);
+    for (uint32_t worker = 0; worker < node->worker_count; worker++) {
+        if (hr_shard_flush_by(node->cores[worker]->shard, now + HURRIED_FLUSH_NS)) {
+            nudge(node->first, worker);
         }
     }
 }
 
-static void note_store(struct hr_core *first, hr_ns now)
+static void note_store(struct hr_node_state *node, hr_ns now)
 {
     uint64_t refused = 0;
-    for (uint32_t worker = 0; worker < first->slice.count; worker++) {
-        refused += hr_shard_counts(first->all[worker]->shard).batches_failed;
+    for (uint32_t worker = 0; worker < node->worker_count; worker++) {
+        refused += hr_shard_counts(node->cores[worker]->shard).batches_failed;
     }
-    hr_ownership_note_store(first->ownership, refused,
-                            first->caps != NULL && hr_cap_keeper_has_unsaved_marks(first->caps), now);
+    hr_ownership_note_store(node->ownership, refused, node->caps != NULL && hr_cap_keeper_has_unsaved_marks(node->caps),
+                            now);
 }
 
-void hr_core_store_arrivals(struct hr_core *first, hr_ns now)
+void hr_node_store_arrivals(struct hr_node_state *node, hr_ns now)
 {
-    note_store(first, now);
-    if (!hr_ownership_awaits_counters(first->ownership)) {
+    note_store(node, now);
+    if (!hr_ownership_awaits_counters(node->ownership)) {
         return;
     }
     hr_ns until = now;
-    for (uint32_t worker = 0; worker < first->slice.count; worker++) {
-        hr_shard_note_change(first->all[worker]->shard, now);
-        until = hr_min(until, hr_shard_oldest_change(first->all[worker]->shard, now));
+    for (uint32_t worker = 0; worker < node->worker_count; worker++) {
+        hr_shard_note_change(node->cores[worker]->shard, now);
+        until = hr_min(until, hr_shard_oldest_change(node->cores[worker]->shard, now));
     }
-    hr_ownership_counters_saved(first->ownership, until);
-    hr_core_hurry_flushes(first, now);
+    hr_ownership_counters_saved(node->ownership, until);
+    hr_node_hurry_flushes(node, now);
 }
 
 /* Votes wait for the ownership's records, so these go before other batches that are not overdue. */
-static const struct hr_store_batch *next_ownership_batch(struct hr_core *core, hr_ns now, uint64_t *ret_ticket)
+static const struct hr_store_batch *next_ownership_batch(struct hr_node_state *node, hr_ns now, uint64_t *ret_ticket)
 {
-    struct hr_core_store *store = &core->store;
-    if (!store->is_draining && !hr_ownership_is_unsaved(core->ownership, now)) {
+    struct hr_node_store *store = &node->store;
+    if (!node->first->store.is_draining && !hr_ownership_is_unsaved(node->ownership, now)) {
         return NULL;
     }
-    hr_batch_clear(&store->batch);
-    if (!hr_ownership_next_record(core->ownership, &store->batch, &store->ownership_mark)) {
+    hr_batch_clear(&store->ownership_batch);
+    if (!hr_ownership_next_record(node->ownership, &store->ownership_batch, &store->ownership_mark)) {
         return NULL;
     }
-    *ret_ticket = store->ticket = OWNERSHIP_TICKET | ++store->ownership_tickets;
-    return &store->batch;
+    *ret_ticket = node->first->store.ticket = OWNERSHIP_TICKET | ++store->tickets;
+    return &store->ownership_batch;
 }
 
-void hr_core_fill_caps_batch(struct hr_core *core, struct hr_now now)
+void hr_node_fill_caps_batch(struct hr_node_state *node, struct hr_now now)
 {
-    struct hr_core_store *store = &core->store;
-    hr_assert(core->first == core);
-    if (core->caps != NULL && !store->has_caps_batch && (store->ticket & CAPS_TICKET) == 0) {
+    struct hr_node_store *store = &node->store;
+    if (node->caps != NULL && !store->has_caps_batch && (node->first->store.ticket & CAPS_TICKET) == 0) {
         hr_batch_clear(&store->caps_batch);
-        store->has_caps_batch = hr_cap_keeper_next_batch(core->caps, &store->caps_batch, now);
+        store->has_caps_batch = hr_cap_keeper_next_batch(node->caps, &store->caps_batch, now);
     }
 }
 
 static const struct hr_store_batch *next_caps_batch(struct hr_core *core, struct hr_now now, bool force,
                                                     uint64_t *ret_ticket)
 {
-    struct hr_core_store *store = &core->store;
-    if (core->first != core) {
+    if (!hr_core_is_first(core)) {
         return NULL;
     }
-    if (core->slice.count <= 1 || force) {
-        hr_core_fill_caps_batch(core, now);
+    struct hr_node_state *node = hr_node_to_change(core);
+    if (node->worker_count <= 1 || force) {
+        hr_node_fill_caps_batch(node, now);
     }
-    if (!store->has_caps_batch) {
+    if (!node->store.has_caps_batch) {
         return NULL;
     }
-    store->has_caps_batch = false;
-    *ret_ticket = CAPS_TICKET | ++store->ownership_tickets;
-    return &store->caps_batch;
+    node->store.has_caps_batch = false;
+    *ret_ticket = CAPS_TICKET | ++node->store.tickets;
+    return &node->store.caps_batch;
 }
 
 /* Alternates between the caps and the shard, so that neither waits for more than one batch of the other. */
@@ -151,7 +148,7 @@ static void queue_for_standbys(struct hr_core *core, const struct hr_store_batch
     core->store.replicating = batch;
     core->store.is_replica_new = true;
     if (are_others_paused) {
-        hr_core_replicate_batches(core->first, now);
+        hr_node_replicate_batches(hr_node_to_change(hr_node_of(core)->first), now);
     } else {
         nudge(core, 0);
     }
@@ -159,7 +156,7 @@ static void queue_for_standbys(struct hr_core *core, const struct hr_store_batch
 
 bool hr_core_has_batch(const struct hr_core *core, struct hr_now now)
 {
-    bool runs_region = !core->is_alone && core->first == core;
+    bool runs_region = !core->is_alone && hr_core_is_first(core);
     return hr_shard_has_batch(core->shard, now.steady) || core->caps != NULL ||
            hr_core_has_run_batch(core, false, now.steady) ||
            (runs_region && hr_ownership_is_unsaved(core->ownership, now.steady));
@@ -193,8 +190,9 @@ static const struct hr_store_batch *next_main_batch(struct hr_core *core, struct
         return NULL;
     }
     const struct hr_store_batch *batch = next_overdue_batch(core, now, force, ret_ticket);
-    const struct hr_store_batch *votes =
-        batch == NULL && core->first == core ? next_ownership_batch(core, now.steady, ret_ticket) : NULL;
+    const struct hr_store_batch *votes = batch == NULL && hr_core_is_first(core)
+                                             ? next_ownership_batch(hr_node_to_change(core), now.steady, ret_ticket)
+                                             : NULL;
     core->store.was_ownership = votes != NULL;
     if (votes != NULL) {
         core->store.is_shard_overdue = hr_shard_has_batch(core->shard, now.steady);
@@ -240,7 +238,7 @@ const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_
     }
     bool is_last = force && !is_run_first && core->store.is_draining && core->store.ticket == 0;
     if (is_last) { /* the others are paused */
-        hr_core_update_estimates(core->first, now);
+        hr_node_update_estimates(hr_node_to_change(hr_node_of(core)->first), now);
     }
     batch = hr_core_next_run_batch(core, is_last, now.steady, ret_ticket);
     run->is_shard_due |= batch != NULL;
@@ -256,7 +254,7 @@ static void wake_all(struct hr_core *core)
 {
     hr_shard_wake(core->shard);
     for (uint32_t worker = 1; worker < core->slice.count; worker++) {
-        hr_shard_wake(core->all[worker]->shard);
+        hr_shard_wake(hr_node_of(core)->cores[worker]->shard);
         nudge(core, worker);
     }
 }
@@ -273,7 +271,7 @@ void hr_core_finish_batch(struct hr_core *core, struct hr_now now)
     store->replicating = NULL; /* a node that drains waits for no standby */
     store->is_stored = false;  /* only the store's answer may set it for the next batch */
     if ((ticket & CAPS_TICKET) != 0) {
-        hr_assert(core->first == core);
+        hr_assert(hr_core_is_first(core));
         hr_cap_keeper_persisted(core->caps, store->err == HR_OK, now);
         wake_all(core);
     } else {
@@ -313,7 +311,7 @@ void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, s
     hr_assert(!core->store.is_stored);
     if ((ticket & OWNERSHIP_TICKET) != 0) {
         core->store.ticket = 0;
-        hr_ownership_saved(core->ownership, core->store.ownership_mark, err == HR_OK, now.steady);
+        hr_ownership_saved(core->ownership, hr_node_of(core)->store.ownership_mark, err == HR_OK, now.steady);
         return;
     }
     core->store.is_stored = true;
@@ -324,7 +322,8 @@ void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, s
 enum hr_err hr_core_restore_ownership(struct hr_core *core, const struct hr_record *record, struct hr_now now)
 {
     if (hr_cap_is_removed_quota(record)) {
-        return core->caps == NULL ? HR_OK : hr_cap_restore_removed_quota(&core->replicated_map, record);
+        return core->caps == NULL ? HR_OK
+                                  : hr_cap_restore_removed_quota(&hr_node_to_change(core)->replicated_map, record);
     }
     if (core->caps != NULL) {
         hr_cap_keeper_note_stored_ownership(core->caps);
@@ -337,6 +336,7 @@ enum hr_err hr_core_restore_cap(struct hr_core *core, const struct hr_record *re
     if (core->caps != NULL) {
         return hr_cap_keeper_restore(core->caps, record);
     }
-    hr_cap_lone_restore(&(struct hr_cap_lone_source){core->limiters, core->slice.count, true}, record, now);
+    hr_cap_lone_restore(&(struct hr_cap_lone_source){hr_node_to_change(core)->limiters, core->slice.count, true},
+                        record, now);
     return HR_OK;
 }

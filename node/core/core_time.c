@@ -3,29 +3,28 @@
 
 #define LEAVE_STALL_NS (10 * HR_NS_PER_S)
 
-static hr_ns region_deadline(const struct hr_core *core)
+static hr_ns region_deadline(const struct hr_node_state *node)
 {
-    if (core->is_alone) { /* it has only its marks to commit */
-        return core->estimates->new_causes != 0 ? 0 : core->settling.regions_at;
+    if (node->is_alone) { /* it has only its marks to commit */
+        return node->estimates->new_causes != 0 ? 0 : node->settling.regions_at;
     }
-    hr_ns first = hr_min(hr_swim_deadline(core->swim), hr_ownership_deadline(core->ownership));
-    if (core->caps != NULL) {
-        first = hr_min(first, hr_cap_keeper_deadline(core->caps));
+    hr_ns first = hr_min(hr_swim_deadline(node->swim), hr_ownership_deadline(node->ownership));
+    if (node->caps != NULL) {
+        first = hr_min(first, hr_cap_keeper_deadline(node->caps));
     }
-    if (core->loose != NULL) {
-        first = hr_min(first, hr_loose_deadline(core->loose));
+    if (node->loose != NULL) {
+        first = hr_min(first, hr_loose_deadline(node->loose));
     }
-    return core->is_nudged || core->list_edits.table.has_unsent || core->overrides.table.has_unsent ||
-                   core->marks.table.has_unsent
-               ? 0
-               : first;
+    const bool has_unsent =
+        node->list_edits.table.has_unsent || node->overrides.table.has_unsent || node->marks.table.has_unsent;
+    return node->is_nudged || has_unsent ? 0 : first;
 }
 
 hr_ns hr_core_deadline(const struct hr_core *core)
 {
     hr_ns first = hr_shard_deadline(core->shard);
-    if (core->first == core) {
-        first = hr_min(first, region_deadline(core));
+    if (hr_core_is_first(core)) {
+        first = hr_min(first, region_deadline(hr_node_of(core)));
     }
     if (core->router == NULL) {
         return first;
@@ -41,7 +40,7 @@ hr_ns hr_core_deadline(const struct hr_core *core)
 
 bool hr_core_is_region_due(const struct hr_core *core, struct hr_now now)
 {
-    return core->first == core && region_deadline(core) <= now.steady;
+    return hr_core_is_first(core) && region_deadline(hr_node_of(core)) <= now.steady;
 }
 
 void hr_core_set_unread_time(struct hr_core *core, hr_ns unread_ns)
@@ -68,94 +67,98 @@ static void tick_routing(struct hr_core *core, struct hr_now now)
     hr_core_run_local(core, now);
 }
 
-static void sum_refused(struct hr_core *core)
+static void sum_refused(struct hr_node_state *node)
 {
     for (int reason = 0; reason < HR_REFUSALS; reason++) {
-        core->refused[reason] = 0;
-        for (uint32_t worker = 1; worker < core->slice.count; worker++) {
-            core->refused[reason] += core->all[worker]->envelope.refused[reason];
+        node->refused[reason] = 0;
+        for (uint32_t worker = 1; worker < node->worker_count; worker++) {
+            node->refused[reason] += node->cores[worker]->envelope.refused[reason];
         }
     }
 }
 
-static void note_seeds(struct hr_core *core, hr_ns now)
+static void note_seeds(struct hr_node_state *node, hr_ns now)
 {
-    struct hr_swim_seeds seeds = hr_swim_seeds(core->swim);
-    uint64_t refusals = hr_core_refused(core, HR_REFUSED_SECRET) + hr_core_refused(core, HR_REFUSED_CLUSTER);
-    if (core->search.seed_count > 0) {
-        seeds.count = core->search.seed_count;
+    struct hr_swim_seeds seeds = hr_swim_seeds(node->swim);
+    uint64_t refusals =
+        hr_core_refused(node->first, HR_REFUSED_SECRET) + hr_core_refused(node->first, HR_REFUSED_CLUSTER);
+    if (node->search.seed_count > 0) {
+        seeds.count = node->search.seed_count;
     }
-    seeds.has_first |= core->search.has_first;
-    seeds.is_first_self |= core->search.is_first_self || core->has_reached_self;
-    hr_ownership_note_seeds(core->ownership, seeds, refusals + core->search.tls_failures, now);
+    seeds.has_first |= node->search.has_first;
+    seeds.is_first_self |= node->search.is_first_self || node->has_reached_self;
+    hr_ownership_note_seeds(node->ownership, seeds, refusals + node->search.tls_failures, now);
 }
 
-static void note_work(struct hr_core *first, hr_ns now)
+static void note_work(struct hr_node_state *node, hr_ns now)
 {
-    for (uint32_t worker = 0; worker < first->slice.count; worker++) {
-        if (first->all[worker]->has_sent_work) {
-            first->all[worker]->has_sent_work = false;
-            hr_ownership_note_busy(first->ownership, now);
+    for (uint32_t worker = 0; worker < node->worker_count; worker++) {
+        if (node->cores[worker]->has_sent_work) {
+            node->cores[worker]->has_sent_work = false;
+            hr_ownership_note_busy(node->ownership, now);
         }
     }
 }
 
-static void note_lost_regions(struct hr_core *first)
+static void note_lost_regions(struct hr_node_state *node)
 {
-    if (first->caps != NULL) {
-        const struct hr_lost_regions lost = hr_cap_keeper_lost_regions(first->caps);
-        hr_ownership_note_lost_regions(first->ownership, &lost);
+    if (node->caps != NULL) {
+        const struct hr_lost_regions lost = hr_cap_keeper_lost_regions(node->caps);
+        hr_ownership_note_lost_regions(node->ownership, &lost);
+    }
+}
+
+static void tick_region(struct hr_node_state *node, struct hr_now now)
+{
+    node->is_nudged = false;
+    if (node->worker_count > 1) {
+        sum_refused(node);
+    }
+    if (now.steady >= hr_swim_deadline(node->swim)) {
+        hr_swim_tick(node->swim, now.steady);
+    }
+    hr_node_note_members(node, now.steady);
+    hr_detours_tick(node->detours, now.steady);
+    hr_replicated_map_tick(&node->replicated_map, node->members, node->outbox, now.steady);
+    const struct hr_now table_time = {now.steady, hr_core_expiry_time(node->first, now)};
+    hr_table_exchange_tick(&node->list_exchange, node->members, table_time);
+    hr_table_exchange_tick(&node->override_exchange, node->members, table_time);
+    hr_catch_up_tick(node, now.steady);
+    if (node->caps != NULL) {
+        hr_ownership_set_has_shares(node->ownership,
+                                    hr_cap_keeper_has_limits(node->caps) || hr_core_has_map_entry(node->first));
+    }
+    hr_node_replicate_batches(node, now);
+    if (now.steady >= hr_ownership_deadline(node->ownership)) {
+        if (hr_ownership_cluster_id(node->ownership) == 0) {
+            note_seeds(node, now.steady);
+        }
+        note_work(node, now.steady);
+        note_lost_regions(node);
+        hr_ownership_tick(node->ownership, now);
+    }
+    hr_node_update_estimates(node, now);
+    hr_table_exchange_tick(&node->mark_exchange, node->members, now);
+    hr_node_replicate_batches(node, now);
+    if (node->caps != NULL) {
+        hr_cap_keeper_tick(node->caps, now);
+        const struct hr_cap_standing standing = hr_cap_keeper_standing(node->caps);
+        hr_loose_tick(node->loose, &standing, &node->replicated_map, now);
+    }
+    hr_core_finish_batch(node->first, now); /* a caps batch affects all cores, so they must be paused */
+    hr_node_store_arrivals(node, now.steady);
+    if (node->worker_count > 1) {
+        hr_node_fill_caps_batch(node, now);
     }
 }
 
 void hr_core_tick_region(struct hr_core *core, struct hr_now now)
 {
     if (core->is_alone && hr_core_is_region_due(core, now)) {
-        hr_core_update_estimates(core, now);
-    }
-    if (core->is_alone || core->first != core) {
-        return;
-    }
-    core->now = now;
-    core->is_nudged = false;
-    if (core->slice.count > 1) {
-        sum_refused(core);
-    }
-    if (now.steady >= hr_swim_deadline(core->swim)) {
-        hr_swim_tick(core->swim, now.steady);
-    }
-    hr_core_note_members(core, now.steady);
-    hr_detours_tick(core->detours, now.steady);
-    hr_replicated_map_tick(&core->replicated_map, core->members, &core->outbox, now.steady);
-    const struct hr_now table_time = {now.steady, hr_core_expiry_time(core, now)};
-    hr_table_exchange_tick(&core->list_exchange, core->members, table_time);
-    hr_table_exchange_tick(&core->override_exchange, core->members, table_time);
-    hr_catch_up_tick(core, now.steady);
-    if (core->caps != NULL) {
-        hr_ownership_set_has_shares(core->ownership,
-                                    hr_cap_keeper_has_limits(core->caps) || hr_core_has_map_entry(core));
-    }
-    hr_core_replicate_batches(core, now);
-    if (now.steady >= hr_ownership_deadline(core->ownership)) {
-        if (hr_ownership_cluster_id(core->ownership) == 0) {
-            note_seeds(core, now.steady);
-        }
-        note_work(core, now.steady);
-        note_lost_regions(core);
-        hr_ownership_tick(core->ownership, now);
-    }
-    hr_core_update_estimates(core, now);
-    hr_table_exchange_tick(&core->mark_exchange, core->members, now);
-    hr_core_replicate_batches(core, now);
-    if (core->caps != NULL) {
-        hr_cap_keeper_tick(core->caps, now);
-        const struct hr_cap_standing standing = hr_cap_keeper_standing(core->caps);
-        hr_loose_tick(core->loose, &standing, &core->replicated_map, now);
-    }
-    hr_core_finish_batch(core, now); /* a caps batch affects all cores, so they must be paused */
-    hr_core_store_arrivals(core, now.steady);
-    if (core->slice.count > 1) {
-        hr_core_fill_caps_batch(core, now);
+        hr_node_update_estimates(hr_node_to_change(core), now);
+    } else if (!core->is_alone && hr_core_is_first(core)) {
+        core->now = now;
+        tick_region(hr_node_to_change(core), now);
     }
 }
 
@@ -169,7 +172,7 @@ void hr_core_tick(struct hr_core *core, struct hr_now now)
         }
         return;
     }
-    if (core->first != core || core->slice.count <= 1) { /* otherwise hr_core_tick_region does it */
+    if (!hr_core_is_first(core) || core->slice.count <= 1) { /* otherwise hr_core_tick_region does it */
         hr_core_finish_batch(core, now);
     }
     hr_router_set_min_deadline(core->router, core->healthy_deadline_ns,
@@ -196,7 +199,7 @@ void hr_core_extend_discovery(struct hr_core *core, hr_ns now)
 
 void hr_core_note_search(struct hr_core *core, struct hr_core_search search)
 {
-    core->search = search;
+    hr_node_to_change(core)->search = search;
 }
 
 enum hr_wait_reason hr_core_wait_reason(const struct hr_core *core)
@@ -204,47 +207,53 @@ enum hr_wait_reason hr_core_wait_reason(const struct hr_core *core)
     return core->is_alone ? HR_WAIT_NONE : hr_ownership_wait_state(core->ownership).reason;
 }
 
-static bool stop_hot_counters(struct hr_core *first, hr_ns now)
+static bool stop_hot_counters(struct hr_node_state *node, hr_ns now)
 {
-    bool have_stopped = hr_hot_stop(first->hot, now);
-    for (uint32_t worker = 1; worker < first->slice.count; worker++) {
-        have_stopped &= hr_hot_stop(first->all[worker]->hot, now);
+    bool have_stopped = true;
+    for (uint32_t worker = 0; worker < node->worker_count; worker++) {
+        have_stopped &= hr_hot_stop(node->cores[worker]->hot, now);
     }
     return have_stopped;
+}
+
+static bool leave(struct hr_node_state *node, struct hr_now now)
+{
+    if (node->has_left || hr_swim_is_displaced(node->swim)) {
+        return true;
+    }
+    if (node->loose != NULL) {
+        hr_loose_leave(node->loose);
+    }
+    bool has_no_blocks = stop_hot_counters(node, now.steady);
+    if (!hr_ownership_leave(node->ownership, now.steady)) {
+        hr_node_hurry_flushes(node, now.steady);
+        return has_no_blocks && hr_ownership_is_last(node->ownership) && hr_node_may_stop(node, now.steady);
+    }
+    if (!has_no_blocks || !hr_node_may_leave(node, now.steady)) {
+        return false;
+    }
+    node->has_left = true;
+    hr_table_exchange_tick(&node->mark_exchange, node->members, now);
+    hr_swim_leave(node->swim, now.steady);
+    return true;
 }
 
 bool hr_core_leave(struct hr_core *core, struct hr_now now)
 {
     core->now = now;
-    if (core->is_alone || core->first != core || core->has_left || hr_swim_is_displaced(core->swim)) {
-        return true;
-    }
-    if (core->loose != NULL) {
-        hr_loose_leave(core->loose);
-    }
-    bool has_no_blocks = stop_hot_counters(core, now.steady);
-    if (!hr_ownership_leave(core->ownership, now.steady)) {
-        hr_core_hurry_flushes(core, now.steady);
-        return has_no_blocks && hr_ownership_is_last(core->ownership) && hr_core_may_stop(core, now.steady);
-    }
-    if (!has_no_blocks || !hr_core_may_leave(core, now.steady)) {
-        return false;
-    }
-    core->has_left = true;
-    hr_table_exchange_tick(&core->mark_exchange, core->members, now);
-    hr_swim_leave(core->swim, now.steady);
-    return true;
+    return core->is_alone || !hr_core_is_first(core) || leave(hr_node_to_change(core), now);
 }
 
 /* The timeout restarts with each partition handed over, because tens of millions of counters take longer than it. */
 bool hr_core_is_leave_stalled(struct hr_core *core, hr_ns now)
 {
+    struct hr_node_state *node = hr_node_to_change(core);
     const uint64_t given = hr_ownership_counts(core->ownership, now).given;
-    if (core->leave.stalls_at == 0 || core->leave.given != given) {
-        core->leave.given = given;
-        core->leave.stalls_at = now + LEAVE_STALL_NS;
+    if (node->leave.stalls_at == 0 || node->leave.given != given) {
+        node->leave.given = given;
+        node->leave.stalls_at = now + LEAVE_STALL_NS;
     }
-    return now >= core->leave.stalls_at;
+    return now >= node->leave.stalls_at;
 }
 
 /* First finishes a batch that waits only for its standbys. Otherwise it would block all later batches. */
@@ -257,12 +266,12 @@ void hr_core_drain(struct hr_core *core, struct hr_now now)
         hr_grantor_drain(&core->hot->grantor);
         hr_core_finish_batch(core, now);
     }
-    if (!core->is_alone && core->first == core && hr_ownership_awaits_counters(core->ownership)) {
+    if (!core->is_alone && hr_core_is_first(core) && hr_ownership_awaits_counters(core->ownership)) {
         hr_ownership_counters_saved(core->ownership, INT64_MAX); /* the last batches have all of them */
     }
-    if (core->caps != NULL && core->first == core) {
+    if (core->caps != NULL && hr_core_is_first(core)) {
         hr_cap_keeper_drain(core->caps, now);
-        hr_loose_stop(core->loose, now.steady);
+        hr_loose_stop(hr_node_to_change(core)->loose, now.steady);
     }
     hr_shard_drain(core->shard);
 }

@@ -15,6 +15,8 @@
 
 #include "node/core/core.h"
 
+struct hr_node_state;
+
 #define HR_FILE_CHECK_GRACE_NS (5 * HR_NS_PER_S)
 
 struct hr_file_version {
@@ -52,15 +54,15 @@ void hr_file_check_open(struct hr_core *first);
 uint32_t hr_file_check_newer(const struct hr_core *first);
 
 /* The rest is for the placement check. */
-void hr_file_check_tick(struct hr_core *first, hr_ns now);
-enum hr_file_standing hr_file_check_standing(const struct hr_core *first, hr_ns now);
-void hr_file_check_note(struct hr_core *first, uint32_t member, struct hr_file_version version,
+void hr_file_check_tick(struct hr_node_state *node, hr_ns now);
+enum hr_file_standing hr_file_check_standing(const struct hr_node_state *node, hr_ns now);
+void hr_file_check_note(struct hr_node_state *node, uint32_t member, struct hr_file_version version,
                         enum hr_file_standing standing);
 
 /* True until the member has answered, and again while this node is outdated, since files may change. */
-bool hr_file_check_must_ask(const struct hr_core *first, uint32_t member);
+bool hr_file_check_must_ask(const struct hr_node_state *node, uint32_t member);
 
 /* False: the member's ownership messages must be ignored. */
-bool hr_file_check_admits(const struct hr_core *first, uint32_t member);
+bool hr_file_check_admits(const struct hr_node_state *node, uint32_t member);
 
 #endif

@@ -63,10 +63,10 @@ void hr_placement_check_announce(struct hr_core *first, uint64_t digest);
 bool hr_placement_check_differs(const struct hr_core *first, uint32_t member, hr_ns now);
 
 /* The rest is for the core. False: the member's message must be ignored. */
-bool hr_placement_check_admits(struct hr_core *first, uint32_t member);
-void hr_placement_check_receive(struct hr_core *first, uint32_t member, struct hr_span body, hr_ns now);
+bool hr_placement_check_admits(struct hr_node_state *node, uint32_t member);
+void hr_placement_check_receive(struct hr_node_state *node, uint32_t member, struct hr_span body, hr_ns now);
 
 /* True: the node must withdraw, by this check or by the file check. */
-bool hr_placement_check_tick(struct hr_core *first, hr_ns now);
+bool hr_placement_check_tick(struct hr_node_state *node, hr_ns now);
 
 #endif

@@ -209,7 +209,7 @@ static void send_to_target(struct hr_core *from, enum hr_peer_message_kind kind,
     static uint8_t step_bytes[HR_BACKUP_STEP_BYTES_MAX];
     struct hr_backup_step step;
     if (kind == HR_PEER_MESSAGE_BACKUP && hr_backup_step_decode(body, &step)) { /* or no record would be restored */
-        step.origin = hr_replicated_map_sum(&cores[TARGET]->replicated_map);
+        step.origin = hr_replicated_map_sum(hr_core_map(cores[TARGET]));
         body = hr_backup_step_encode(&step, step_bytes);
     }
     if (kind == HR_PEER_MESSAGE_PLACEMENT && body.bytes > 0) {

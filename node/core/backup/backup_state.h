@@ -4,6 +4,7 @@
 
 #include "limiter/persist/range.h"
 #include "node/core/backup/backup.h"
+#include "node/core/node_state.h"
 
 /* The position of an export within one part. */
 struct hr_backup_cursor {
@@ -28,14 +29,14 @@ struct hr_backup {
 };
 
 /* backup.c */
-void hr_backup_receive(struct hr_core *first, uint64_t from, struct hr_span body, struct hr_now now);
+void hr_backup_receive(struct hr_node_state *node, uint64_t from, struct hr_span body, struct hr_now now);
 
 /* export.c: reads the request's parts, which this node owns, until the answer is large enough. */
-void hr_backup_export(struct hr_core *first, const struct hr_backup_step *request, struct hr_backup_step *answer,
+void hr_backup_export(struct hr_node_state *node, const struct hr_backup_step *request, struct hr_backup_step *answer,
                       struct hr_le_writer *out, struct hr_now now);
 
 /* import.c: restores a record of a part that this node owns, and notes what it leaves out. */
-void hr_backup_import(struct hr_core *first, const struct hr_backup_record *record, struct hr_le_writer *notes,
+void hr_backup_import(struct hr_node_state *node, const struct hr_backup_record *record, struct hr_le_writer *notes,
                       struct hr_now now);
 
 static inline void hr_backup_note(struct hr_le_writer *notes, enum hr_backup_note cause, uint64_t limit)

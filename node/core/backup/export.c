@@ -20,7 +20,7 @@ static_assert(RECORD_BYTES + HR_LIVE_SEGMENT_BYTES_MAX <= HR_BACKUP_PAYLOAD_BYTE
 
 /* One record that is being filled. Each fill function returns true if the cursor's kind has no further items. */
 struct filling {
-    struct hr_core *first;
+    struct hr_node_state *node;
     struct hr_backup_cursor *cursor;
     struct hr_now now;
     struct hr_le_writer payload;
@@ -41,7 +41,7 @@ static bool fill_names(struct filling *f)
 {
     struct hr_limit_keys keys;
     for (; f->payload.used < RECORD_BYTES; f->cursor->at++, f->count++) {
-        if (!hr_limiter_limit_keys(f->first->limiter, f->cursor->at, &keys)) {
+        if (!hr_limiter_limit_keys(f->node->first->limiter, f->cursor->at, &keys)) {
             return true;
         }
         hr_le_write_u64(&f->payload, keys.id);
@@ -54,7 +54,7 @@ static bool fill_names(struct filling *f)
 /* Entries are never removed, so a concurrent put can only make this repeat one. */
 static bool fill_limits(struct filling *f)
 {
-    const struct hr_replicated_map *map = &f->first->replicated_map;
+    const struct hr_replicated_map *map = &f->node->replicated_map;
     for (; f->cursor->at < map->count; f->cursor->at++) {
         struct hr_span name, value;
         const struct hr_replicated_entry_version version =
@@ -85,7 +85,7 @@ static bool fill_table(struct filling *f, struct hr_live_table *table)
 
 static bool fill_gauges(struct filling *f)
 {
-    const struct hr_signal_states *signals = &f->first->live->signals;
+    const struct hr_signal_states *signals = &f->node->first->live->signals;
     for (const struct hr_signal_state *state = signals->all; state < signals->all + signals->count; state++) {
         if (state->spec->kind == HR_SIGNAL_GAUGE && state->change.version != 0) {
             hr_signal_change_write(&f->payload, state, f->now.steady);
@@ -100,13 +100,13 @@ static bool fill_gauges(struct filling *f)
 /* The leases that lie between the counters go to `out` as a record of their own. */
 static bool fill_counters(struct filling *f, struct hr_le_writer *out)
 {
-    struct hr_limiter *limiter = f->first->limiters[hr_slice_of(f->cursor->part, f->first->slice.count)];
+    struct hr_limiter *limiter = f->node->limiters[hr_slice_of(f->cursor->part, f->node->worker_count)];
     struct filling leases = *f;
     struct hr_segment_writer segment;
     struct hr_counter_snapshot counter;
     struct hr_lease_snapshot lease;
     enum hr_range_kind kind = HR_RANGE_COUNTER;
-    leases.payload = hr_le_writer_of(f->first->backup->leases, sizeof(f->first->backup->leases));
+    leases.payload = hr_le_writer_of(f->node->backup->leases, sizeof(f->node->backup->leases));
     hr_segment_clear(&segment, f->payload.at);
     while (kind != HR_RANGE_END && segment.used < RECORD_BYTES &&
            leases.payload.used + 17 + HR_LEASE_BYTES_MAX <= leases.payload.bytes_max) {
@@ -139,10 +139,10 @@ static struct hr_backup_cursor cursor_of(uint32_t part)
 }
 
 /* Writes the cursor's next record. False: the part must be read again. */
-static bool write_record(struct hr_core *first, struct hr_backup_cursor *cursor, struct hr_le_writer *out,
+static bool write_record(struct hr_node_state *node, struct hr_backup_cursor *cursor, struct hr_le_writer *out,
                          struct hr_now now)
 {
-    struct filling f = {first, cursor, now, hr_le_writer_of(first->backup->payload, HR_BACKUP_PAYLOAD_BYTES_MAX), 0};
+    struct filling f = {node, cursor, now, hr_le_writer_of(node->backup->payload, HR_BACKUP_PAYLOAD_BYTES_MAX), 0};
     const enum hr_backup_kind kind = cursor->kind;
     enum hr_backup_kind next = HR_BACKUP_END;
     if (kind == HR_BACKUP_NAMES) {
@@ -150,16 +150,15 @@ static bool write_record(struct hr_core *first, struct hr_backup_cursor *cursor,
     } else if (kind == HR_BACKUP_LIMITS) {
         next = fill_limits(&f) ? HR_BACKUP_LIST_EDITS : kind;
     } else if (kind == HR_BACKUP_LIST_EDITS) {
-        next = fill_table(&f, &first->list_edits.table) ? HR_BACKUP_OVERRIDES : kind;
+        next = fill_table(&f, &node->list_edits.table) ? HR_BACKUP_OVERRIDES : kind;
     } else if (kind == HR_BACKUP_OVERRIDES) {
-        next = fill_table(&f, &first->overrides.table) ? HR_BACKUP_GAUGES : kind;
+        next = fill_table(&f, &node->overrides.table) ? HR_BACKUP_GAUGES : kind;
     } else if (kind == HR_BACKUP_GAUGES) {
         (void)fill_gauges(&f);
     } else if (kind == HR_BACKUP_COUNTERS) {
         next = fill_counters(&f, out) ? HR_BACKUP_STRICT : kind;
-    } else if (first->caps != NULL) {
-        enum hr_cap_export end =
-            hr_cap_backup_export(first->caps, cursor->part, &cursor->at, &f.payload, &f.count, now);
+    } else if (node->caps != NULL) {
+        enum hr_cap_export end = hr_cap_backup_export(node->caps, cursor->part, &cursor->at, &f.payload, &f.count, now);
         if (end == HR_CAP_EXPORT_STALE) {
             return false;
         }
@@ -177,12 +176,12 @@ static bool write_record(struct hr_core *first, struct hr_backup_cursor *cursor,
 }
 
 /* False: the answer ends here. */
-static bool write_part(struct hr_core *first, struct hr_backup_cursor *cursor, struct hr_backup_step *answer,
+static bool write_part(struct hr_node_state *node, struct hr_backup_cursor *cursor, struct hr_backup_step *answer,
                        struct hr_le_writer *out, struct hr_now now)
 {
-    struct hr_backup *backup = first->backup;
+    struct hr_backup *backup = node->backup;
     while (cursor->kind != HR_BACKUP_END && out->used < SPLIT_BYTES) {
-        if (!write_record(first, cursor, out, now)) {
+        if (!write_record(node, cursor, out, now)) {
             return false;
         }
     }
@@ -196,21 +195,21 @@ static bool write_part(struct hr_core *first, struct hr_backup_cursor *cursor, s
     return out->used < ANSWER_BYTES;
 }
 
-void hr_backup_export(struct hr_core *first, const struct hr_backup_step *request, struct hr_backup_step *answer,
+void hr_backup_export(struct hr_node_state *node, const struct hr_backup_step *request, struct hr_backup_step *answer,
                       struct hr_le_writer *out, struct hr_now now)
 {
-    const struct hr_backup *backup = first->backup;
+    const struct hr_backup *backup = node->backup;
     struct hr_backup_cursor cursor = backup->cursor;
     if (request->token != 0) {
         if (request->token == backup->token && answer->generation == backup->token_generation &&
             hr_backup_parts_has(&request->parts, cursor.part)) {
-            (void)write_part(first, &cursor, answer, out, now);
+            (void)write_part(node, &cursor, answer, out, now);
         }
         return;
     }
     HR_BACKUP_EACH_PART (part, &request->parts) {
         cursor = cursor_of(part);
-        if (!write_part(first, &cursor, answer, out, now)) {
+        if (!write_part(node, &cursor, answer, out, now)) {
             return;
         }
     }
@@ -218,21 +217,21 @@ void hr_backup_export(struct hr_core *first, const struct hr_backup_step *reques
 
 /* --- a stopped node --- */
 
-static bool is_stored(const struct hr_core *first, uint32_t part)
+static bool is_stored(const struct hr_node_state *node, uint32_t part)
 {
-    return first->is_alone || part == HR_BACKUP_SETTINGS || hr_ownership_may_hold(first->ownership, part) ||
-           hr_ownership_standby(first->ownership, part) == first->members->self;
+    return node->is_alone || part == HR_BACKUP_SETTINGS || hr_ownership_may_hold(node->ownership, part) ||
+           hr_ownership_standby(node->ownership, part) == node->members->self;
 }
 
 /* The map lets a restore tell whether the region may have gone on without this node. */
-static struct hr_span write_gaps(const struct hr_core *first, const uint8_t gaps[HR_PARTITION_SET_BYTES])
+static struct hr_span write_gaps(const struct hr_node_state *node, const uint8_t gaps[HR_PARTITION_SET_BYTES])
 {
     static_assert(HR_PARTITION_SET_BYTES + 8 + HR_PARTITION_MAP_BYTES_MAX <= HR_BACKUP_PAYLOAD_BYTES_MAX, "a map fits");
-    struct hr_le_writer out = hr_le_writer_of(first->backup->payload, HR_BACKUP_PAYLOAD_BYTES_MAX);
+    struct hr_le_writer out = hr_le_writer_of(node->backup->payload, HR_BACKUP_PAYLOAD_BYTES_MAX);
     hr_le_write_bytes(&out, gaps, HR_PARTITION_SET_BYTES);
-    if (!first->is_alone && hr_ownership_has_store(first->ownership)) {
-        hr_le_write_u64(&out, first->node);
-        out.used += hr_partition_map_encode(hr_ownership_map(first->ownership), out.at + out.used);
+    if (!node->is_alone && hr_ownership_has_store(node->ownership)) {
+        hr_le_write_u64(&out, node->id);
+        out.used += hr_partition_map_encode(hr_ownership_map(node->ownership), out.at + out.used);
     }
     return (struct hr_span){(const char *)out.at, out.used};
 }
@@ -240,13 +239,14 @@ static struct hr_span write_gaps(const struct hr_core *first, const uint8_t gaps
 uint32_t hr_core_backup_stored(struct hr_core *first, bool is_damaged, struct hr_now now, hr_backup_sink *put,
                                void *user)
 {
+    struct hr_node_state *node = hr_node_to_change(first);
     uint8_t gaps[HR_PARTITIONS / 8] = {0};
     uint32_t count = 0;
-    struct hr_le_writer out = hr_le_writer_of(first->backup->data, sizeof(first->backup->data));
+    struct hr_le_writer out = hr_le_writer_of(node->backup->data, sizeof(node->backup->data));
     for (uint32_t part = 0; part < HR_BACKUP_PARTS; part++) {
-        const bool has_part = is_stored(first, part);
+        const bool has_part = is_stored(node, part);
         for (struct hr_backup_cursor cursor = cursor_of(part); has_part && cursor.kind != HR_BACKUP_END; out.used = 0) {
-            const bool is_written = write_record(first, &cursor, &out, now);
+            const bool is_written = write_record(node, &cursor, &out, now);
             hr_assert(is_written);
             (void)is_written; /* nothing changes meanwhile */
             put(user, (struct hr_span){(const char *)out.at, out.used});
@@ -258,7 +258,7 @@ uint32_t hr_core_backup_stored(struct hr_core *first, bool is_damaged, struct hr
             count += has_part;
         }
     }
-    const struct hr_span payload = write_gaps(first, gaps);
+    const struct hr_span payload = write_gaps(node, gaps);
     hr_backup_record_write(&out, &(struct hr_backup_record){HR_BACKUP_GAPS, HR_BACKUP_SETTINGS, 1, now.wall, payload});
     put(user, (struct hr_span){(const char *)out.at, out.used});
     return count;

@@ -9,7 +9,8 @@
 #include "storage/format/snapshots.h"
 
 struct importing {
-    struct hr_core *first, *core; /* `core` has the record's partition */
+    struct hr_node_state *node;
+    struct hr_core *core; /* has the record's partition */
     const struct hr_backup_record *record;
     struct hr_le_reader in;
     struct hr_le_writer *notes;
@@ -40,8 +41,8 @@ static bool import_limits(struct importing *i)
             version.time > INT64_MAX) {
             return false;
         }
-        enum hr_err err = hr_replicated_map_merge(&i->first->replicated_map, name, json, version, i->first->members,
-                                                  &i->first->outbox);
+        enum hr_err err =
+            hr_replicated_map_merge(&i->node->replicated_map, name, json, version, i->node->members, i->node->outbox);
         note(i, err == HR_E_INVALID ? HR_OK : err, 0);
     }
     return true;
@@ -54,7 +55,7 @@ static bool import_table(struct importing *i, struct hr_live_table *table, enum 
     for (; dropped < table->dropped; dropped++) {
         hr_backup_note(i->notes, if_full, 0);
     }
-    hr_core_note_overrides(i->first);
+    hr_core_note_overrides(i->node->first);
     return is_sound;
 }
 
@@ -66,9 +67,9 @@ static bool import_gauges(struct importing *i)
         do {
             uint64_t version;
             i->in = change;
-            signal = hr_signal_change_read(&i->first->all[worker]->live->signals, &i->in,
+            signal = hr_signal_change_read(&i->node->cores[worker]->live->signals, &i->in,
                                            hr_clamp_time(i->now.steady - hr_age_ns(i->age)), &version);
-        } while (++worker < i->first->slice.count);
+        } while (++worker < i->node->worker_count);
         if (signal == HR_SIGNAL_NONE && !i->in.failed) {
             hr_backup_note(i->notes, HR_BACKUP_NO_SIGNAL, 0);
         }
@@ -98,7 +99,7 @@ static bool import_counters(struct importing *i)
 /* Skipped on a node that was already running at the time of the backup: it would bring back released leases. */
 static bool import_leases(struct importing *i)
 {
-    while (!hr_le_is_at_end(&i->in) && i->first->backup->started_at.wall.ns > i->record->saved_at.ns) {
+    while (!hr_le_is_at_end(&i->in) && i->node->backup->started_at.wall.ns > i->record->saved_at.ns) {
         const struct hr_store_key key = hr_store_key_of_id(HR_RECORD_LEASE, hr_le_read_id(&i->in));
         const struct hr_record record = {HR_RECORD_LEASE, hr_store_key_span(&key), hr_backup_name_read(&i->in)};
         struct hr_lease_snapshot lease;
@@ -115,7 +116,7 @@ static bool import_leases(struct importing *i)
 
 static bool import_strict(struct importing *i)
 {
-    struct hr_cap_keeper *caps = i->first->caps;
+    struct hr_cap_keeper *caps = i->node->caps;
     struct hr_cap_saved saved;
     uint64_t log = hr_le_read_u64(&i->in);
     while (hr_cap_backup_read(&i->in, &saved)) {
@@ -134,9 +135,9 @@ static bool import_payload(struct importing *i)
     case HR_BACKUP_LIMITS:
         return import_limits(i);
     case HR_BACKUP_LIST_EDITS:
-        return import_table(i, &i->first->list_edits.table, HR_BACKUP_LISTS_FULL);
+        return import_table(i, &i->node->list_edits.table, HR_BACKUP_LISTS_FULL);
     case HR_BACKUP_OVERRIDES:
-        return import_table(i, &i->first->overrides.table, HR_BACKUP_OVERRIDES_FULL);
+        return import_table(i, &i->node->overrides.table, HR_BACKUP_OVERRIDES_FULL);
     case HR_BACKUP_GAUGES:
         return import_gauges(i);
     case HR_BACKUP_COUNTERS:
@@ -154,7 +155,7 @@ static bool import_payload(struct importing *i)
     return true;
 }
 
-void hr_backup_import(struct hr_core *first, const struct hr_backup_record *record, struct hr_le_writer *notes,
+void hr_backup_import(struct hr_node_state *node, const struct hr_backup_record *record, struct hr_le_writer *notes,
                       struct hr_now now)
 {
     /* hr_backup_record_read has checked both. */
@@ -162,8 +163,9 @@ void hr_backup_import(struct hr_core *first, const struct hr_backup_record *reco
     hr_assert((record->kind >= HR_BACKUP_COUNTERS && record->kind <= HR_BACKUP_STRICT) ==
               (record->part != HR_BACKUP_SETTINGS));
     struct importing importing = {
-        .first = first,
-        .core = record->part == HR_BACKUP_SETTINGS ? first : first->all[hr_slice_of(record->part, first->slice.count)],
+        .node = node,
+        .core = record->part == HR_BACKUP_SETTINGS ? node->first
+                                                   : node->cores[hr_slice_of(record->part, node->worker_count)],
         .record = record,
         .in = hr_le_reader_of(record->payload),
         .notes = notes,
@@ -171,7 +173,7 @@ void hr_backup_import(struct hr_core *first, const struct hr_backup_record *reco
         .age = hr_age_measured(hr_clamp_time(now.wall.ns) - record->saved_at.ns),
     };
     /* Any counter may have been spent after the backup, or be missing from it. */
-    hr_estimates_mark_partition(first->estimates, HR_ALL_PARTITIONS, HR_CAUSE_RESTORE);
+    hr_estimates_mark_partition(node->estimates, HR_ALL_PARTITIONS, HR_CAUSE_RESTORE);
     if (!import_payload(&importing)) {
         hr_backup_note(notes, HR_BACKUP_INVALID, 0);
     }

@@ -15,7 +15,7 @@ static struct hr_span key_of(uint32_t worker)
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
     static struct hr_touches touches;
-    struct hr_core *core = region.nodes[0].sim.core->all[worker];
+    struct hr_core *core = hr_node_of(region.nodes[0].sim.core)->cores[worker];
     for (const char *key = letters; *key != '\0'; key++) {
         choose("monthly", hr_span_of(key));
         const struct hr_request request = hr_params_request(&region.params, 0);
@@ -49,7 +49,7 @@ static void the_copies_of_every_worker_keep_up(void **state)
         region.nodes[1].is_paused = ms % ROUND_TRIP_MS != 0;
         run_ms(1);
         for (uint32_t worker = 0; worker < WORKERS; worker++) {
-            const struct hr_shard *shard = region.nodes[0].sim.core->all[worker]->shard;
+            const struct hr_shard *shard = hr_node_of(region.nodes[0].sim.core)->cores[worker]->shard;
             const hr_ns lag_ns = region.now.steady - hr_shard_oldest_uncopied(shard, region.now.steady);
             assert_in_range(lag_ns / HR_NS_PER_MS, 0, 500);
         }

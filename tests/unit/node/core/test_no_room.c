@@ -91,7 +91,7 @@ static void an_early_review_closes_no_failover_of_retained_counters(void **state
         assert_true(cluster.now.steady < end);
         cluster_step(&cluster);
     }
-    cluster.cores[SMALL]->settling.review_at = cluster.now.steady;
+    hr_node_to_change(cluster.cores[SMALL])->settling.review_at = cluster.now.steady;
     cluster_run(&cluster, 10 * HR_NS_PER_S);
 
     cluster.lag_ns = 0;
