@@ -20,7 +20,7 @@ struct hr_span hr_direct_address(const struct hr_members *members, uint32_t inde
     const struct hr_member *member = &members->all[index];
     const struct hr_span advertised = hr_span_of(member->gossip);
     const char *slash = memchr(advertised.at, '/', advertised.bytes); /* the first of "://" */
-    if (slash == NULL || strcmp(member->region, members->all[members->self].region) != 0) {
+    if (slash == NULL || !hr_member_is_near(members, member)) {
         return advertised;
     }
     const size_t scheme_bytes = (size_t)(slash - advertised.at) + 2;

@@ -9,6 +9,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "base/span.h"
 
@@ -66,6 +67,12 @@ static inline uint32_t hr_members_find_node_again(const struct hr_members *membe
 static inline bool hr_member_is_live(const struct hr_member *member)
 {
     return member->state == HR_MEMBER_ALIVE || member->state == HR_MEMBER_SUSPECT;
+}
+
+/* True for a member of this node's region, and so for this node itself. */
+static inline bool hr_member_is_near(const struct hr_members *members, const struct hr_member *member)
+{
+    return strcmp(member->region, members->all[members->self].region) == 0;
 }
 
 const char *hr_member_state_name(enum hr_member_state state);

@@ -153,8 +153,7 @@ static void judge(struct hr_signal_exchange *exchange, uint32_t signal, hr_ns no
 static bool is_neighbour(const struct hr_members *members, uint32_t index)
 {
     const struct hr_member *member = &members->all[index];
-    return index != members->self && hr_member_is_live(member) &&
-           strcmp(member->region, members->all[members->self].region) == 0;
+    return index != members->self && hr_member_is_live(member) && hr_member_is_near(members, member);
 }
 
 static bool is_shared(const struct hr_signal_exchange *exchange)

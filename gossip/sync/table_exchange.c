@@ -1,7 +1,5 @@
 #include "gossip/sync/table_exchange.h"
 
-#include <string.h>
-
 #include "base/defect.h"
 #include "base/feature_level.h"
 #include "gossip/message/protocol_level.h"
@@ -48,7 +46,7 @@ static bool is_peer(const struct hr_table_exchange *exchange, const struct hr_me
 {
     const struct hr_member *member = &members->all[index];
     if (hr_defect(OVERRIDE_LOCAL) && exchange->kind == HR_PEER_MESSAGE_OVERRIDES &&
-        strcmp(member->region, members->all[members->self].region) != 0) {
+        !hr_member_is_near(members, member)) {
         return false;
     }
     return index != members->self && hr_member_is_live(member) && hr_member_understands(member, exchange->kind);
@@ -280,7 +278,7 @@ static void ask_confirmation(struct hr_table_exchange *exchange, const struct hr
     for (uint32_t i = 0; i < members->count; i++) {
         const struct hr_member *member = &members->all[i];
         if (is_peer(exchange, members, i) && member->id > exchange->confirmation.last &&
-            (next == 0 || member->id < next) && strcmp(member->region, members->all[members->self].region) == 0) {
+            (next == 0 || member->id < next) && hr_member_is_near(members, member)) {
             next = member->id;
         }
     }

@@ -51,8 +51,7 @@ static void send_sum(struct hr_node_state *node, const struct hr_member *to, uin
     }
     struct hr_peer_message message =
         hr_peer_message_of(HR_PEER_MESSAGE_CATCH_UP, to->id, (struct hr_span){(const char *)body, out.used});
-    bool is_near = strcmp(to->region, node->members->all[node->members->self].region) == 0;
-    message.channel = is_near ? HR_CHANNEL_PEER : HR_CHANNEL_GOSSIP;
+    message.channel = hr_member_is_near(node->members, to) ? HR_CHANNEL_PEER : HR_CHANNEL_GOSSIP;
     (void)hr_outbox_put(node->outbox, &message); /* the question is repeated */
 }
 

@@ -1,5 +1,3 @@
-#include <string.h>
-
 #include "gossip/message/protocol_level.h"
 #include "node/core/backup/backup_state.h"
 #include "node/core/core_state.h"
@@ -196,7 +194,7 @@ static bool may_send(const struct hr_core *core, uint32_t member, enum hr_peer_s
     if (member == HR_MEMBER_NONE || hr_member_is_too_old(&members->all[member])) {
         return senders == HR_SENDERS_ANYONE;
     }
-    bool is_of_region = strcmp(members->all[member].region, members->all[members->self].region) == 0;
+    bool is_of_region = hr_member_is_near(members, &members->all[member]);
     return senders == (is_of_region ? HR_SENDERS_REGION : HR_SENDERS_OTHER_REGIONS) || senders == HR_SENDERS_CLUSTER ||
            senders == HR_SENDERS_ANYONE;
 }

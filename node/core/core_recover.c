@@ -1,19 +1,12 @@
 /* Recover: continues a region from a node that has lost its majority for good (docs/internals/adr/0057). */
-#include <string.h>
-
 #include "node/core/core_state.h"
-
-static bool is_near(const struct hr_members *members, const struct hr_member *member)
-{
-    return strcmp(member->region, members->all[members->self].region) == 0;
-}
 
 /* Nothing waits for the lost nodes any more: neither a change of strict caps, nor exact usage in the next period. */
 static void forget_lost(struct hr_node_state *node, struct hr_now now)
 {
     const struct hr_members *members = node->members;
     for (const struct hr_member *member = members->all; member < members->all + members->count; member++) {
-        if (is_near(members, member) && !hr_member_is_live(member)) {
+        if (hr_member_is_near(members, member) && !hr_member_is_live(member)) {
             enum hr_err err = hr_core_forget(node->first, hr_span_of(member->region), hr_span_of(member->name), now);
             (void)err; /* the member exists, and is not live */
         }

@@ -203,7 +203,7 @@ void hr_placement_check_announce(struct hr_core *first, uint64_t digest)
     for (uint32_t step = 1, last = check->turn; step <= members->count; step++) {
         const uint32_t i = (last + step) % members->count;
         const struct hr_member *to = &members->all[i];
-        if (to == self || !hr_member_is_live(to) || strcmp(to->region, self->region) != 0 ||
+        if (to == self || !hr_member_is_live(to) || !hr_member_is_near(members, to) ||
             !hr_members_share_digests(to, self)) {
             continue;
         }
@@ -255,8 +255,8 @@ static void ask_for_files(struct hr_node_state *node, hr_ns now)
     const struct hr_members *members = node->members;
     for (uint32_t i = 0; i < members->count; i++) {
         const struct hr_member *member = &members->all[i];
-        if (i != members->self && hr_member_is_live(member) &&
-            strcmp(member->region, members->all[members->self].region) == 0 && hr_file_check_must_ask(node, i)) {
+        if (i != members->self && hr_member_is_live(member) && hr_member_is_near(members, member) &&
+            hr_file_check_must_ask(node, i)) {
             node->placement_check.ask_at = now + ASK_NS;
             ask(node, i);
         }

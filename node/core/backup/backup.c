@@ -114,8 +114,7 @@ static void reclaim(struct hr_node_state *node, struct hr_backup_step request, s
     request.data = HR_SPAN("");
     const struct hr_span message = hr_backup_step_encode(&request, node->backup->message);
     for (const struct hr_member *member = members->all; member < members->all + members->count; member++) {
-        if (member->id != node->id && strcmp(member->region, members->all[members->self].region) == 0 &&
-            hr_member_is_live(member)) {
+        if (member->id != node->id && hr_member_is_near(members, member) && hr_member_is_live(member)) {
             hr_outbox_send(node->outbox, HR_PEER_MESSAGE_BACKUP, member->id, message);
         }
     }
