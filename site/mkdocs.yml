@@ -74,6 +74,7 @@ nav:
       - reference/benchmarks.md
   - Internals:
       - internals/architecture.md
+      - internals/request.md
       - internals/hacking.md
       - internals/testing.md
       - internals/algorithms.md
