@@ -33,6 +33,13 @@ LIMITS = everyday.Variant("", 3).limits() + f"""\
   - {{name: hourly, key: [api_key], when: {{plan: hourly}}, algorithm: token_bucket, rate: {SPENT_AMOUNT}/h}}
   - {{name: yearly, key: [api_key], when: {{plan: yearly}}, algorithm: quota, quota: {SPENT_AMOUNT}/year}}
 """
+AMPLE_LIMITS = """\
+limits:
+  - {name: per-key, key: [api_key], algorithm: token_bucket, rate: 1M/s}
+  - {name: per-org, key: [org], algorithm: token_bucket, rate: 1M/s}
+  - {name: billed, key: [api_key], when: {plan: billed}, algorithm: quota, quota: 1G/month, durability: reserved}
+"""
+SLOW_SYNCS = "tests/system/environment/libhang_syncs.so"
 REFILL_S = 3600 // SPENT_AMOUNT
 KEY, ORG, ID = "k0000000000", "t0000000000", "i0000000000"  # load.c fills these in
 SITE_REQUEST = ("GET /v1/items HTTP/1.1\r\nHost: api.example\r\nX-Api-Key: {api_key}\r\nX-Org: {org}\r\n"
@@ -163,10 +170,10 @@ def compete(part: float) -> None:
 class Region:
     """Three nodes on default settings, on the servers' core. They end with the stack."""
 
-    def __init__(self, stack: contextlib.ExitStack, build: pathlib.Path, workers: int = 1) -> None:
+    def __init__(self, stack: contextlib.ExitStack, build: pathlib.Path, workers: int = 1, limits: str = LIMITS) -> None:
         self.stack = stack
         self.folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="headroom-flood-")))
-        self.servers = stack.enter_context(everyday.cleartext_cluster(build, self.folder, LIMITS, workers=workers))
+        self.servers = stack.enter_context(everyday.cleartext_cluster(build, self.folder, limits, workers=workers))
         self.nodes: list[Any] = self.servers.nodes
         self.relays: dict[str, str] = {}  # by a node's name
         self.rounds = itertools.count()
@@ -184,6 +191,11 @@ class Region:
         (self.folder / "links").write_text("\n".join(lines) + "\n")
         links = self.stack.enter_context(subprocess.Popen([chaos, "links", self.folder / "links"]))
         self.stack.callback(links.terminate)
+
+    def slow_syncs(self, tools: pathlib.Path, sync_ms: int) -> None:
+        """Before start."""
+        for node in self.nodes:
+            node.environment = {"LD_PRELOAD": str(tools / SLOW_SYNCS), "SLOW_SYNCS_MS": str(sync_ms)}
 
     def start(self) -> None:
         for node in self.nodes:
