@@ -1,5 +1,6 @@
 /* Overload (docs/internals/adr/0086): a client's check needs a place in the call window before it is routed. Until then
  * it waits in the fair queue, where no deadline runs, or is refused. */
+#include "base/defect.h"
 #include "base/minmax.h"
 #include "region/routing/router_state.h"
 
@@ -9,8 +10,10 @@
 /* Checks leave this fraction of the jobs and buffers to other nodes' calls, and to charges, refunds and releases. */
 #define RESERVED_PARTS 4
 
-/* The heaviest keys are refused on arrival once requests wait for this fraction of the longest wait. */
-#define SHED_PARTS 4
+/* Shedding begins with any refusal, or once requests wait this fraction of the longest wait to be read. It ends this
+ * long after the last refusal. */
+#define SHED_PARTS 2
+#define SHEDDING_NS HR_NS_PER_S
 
 /* The queue is congested once a check expires while most flows wait: for this long, or until it is empty. It then
  * holds only enough checks to keep the window full. */
@@ -54,39 +57,26 @@ uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params
 
 /* --- the window --- */
 
-/* Keys that are not known cost a second decoding, which is worth it only once checks wait. */
-bool hr_router_needs_keys(const struct hr_router *router, bool are_known)
-{
-    if (router->queue.count > 0 || !hr_call_window_has_room(&router->window)) {
-        return true;
-    }
-    return are_known && !router->config.is_one_process &&
-           (router->window.used >= HR_FAIR_FIRST_PLACES || !hr_heavy_share_is_whole(&router->heavy_share));
-}
-
-bool hr_router_may_begin_check(const struct hr_router *router, const struct hr_fair_keys *keys)
-{
-    return hr_call_window_has_room(&router->window) && hr_fair_queue_may_pass(&router->queue, keys);
-}
-
-void hr_job_enter_window(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys)
-{
-    hr_assert(job->hops == 0 && job->window != HR_JOB_IN_WINDOW && hr_call_window_has_room(&router->window));
-    if (keys != NULL) {
-        hr_fair_queue_pass(&router->queue, hr_job_index(router, job), keys);
-    }
-    job->window = HR_JOB_IN_WINDOW;
-    router->window.used++;
-}
-
 /* A longer deadline is configured where the network is slow. */
 static hr_ns queued_ns_max(const struct hr_router *router)
 {
     return hr_max(router->config.deadline_ns, (hr_ns)QUEUED_NS_MAX);
 }
 
-/* A check gives its place back after half of its deadline, so that a silent owner cannot hold up all other checks.
- * The deadline of a strict cap is too long for that: the queued checks would be refused first. */
+bool hr_router_may_begin_check(const struct hr_router *router)
+{
+    return router->queue.count == 0 && hr_call_window_has_room(&router->window);
+}
+
+void hr_job_enter_window(struct hr_router *router, struct hr_job *job)
+{
+    hr_assert(job->hops == 0 && job->window != HR_JOB_IN_WINDOW && hr_call_window_has_room(&router->window));
+    job->window = HR_JOB_IN_WINDOW;
+    router->window.used++;
+}
+
+/* A check gives its place back after half of its deadline, so that a silent owner or a slow disk cannot hold up all
+ * other checks. The deadline of a strict cap is too long for that: the queued checks would be refused first. */
 static hr_ns leaves_window_at(const struct hr_router *router, const struct hr_job *job)
 {
     return job->began_at + hr_min(job->first_wait_ns, queued_ns_max(router)) / 2;
@@ -153,8 +143,7 @@ void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_
 
 bool hr_router_may_begin_queued(const struct hr_router *router)
 {
-    return router->queue.count > 0 && hr_call_window_has_room(&router->window) &&
-           hr_fair_queue_next(&router->queue) != NULL;
+    return router->queue.count > 0 && hr_call_window_has_room(&router->window);
 }
 
 void hr_router_begin_queued(struct hr_router *router)
@@ -162,7 +151,7 @@ void hr_router_begin_queued(struct hr_router *router)
     while (hr_router_may_begin_queued(router)) {
         struct hr_job *job = &router->jobs[hr_fair_queue_pop(&router->queue)];
         hr_assert(job->state == HR_JOB_QUEUED);
-        hr_job_enter_window(router, job, NULL);
+        hr_job_enter_window(router, job);
         hr_job_make_ready(router, job);
     }
 }
@@ -174,55 +163,30 @@ void hr_router_set_read_wait(struct hr_router *router, hr_ns wait_ns)
     router->read_wait_ns = wait_ns;
 }
 
-static hr_ns long_wait_ns(const struct hr_router *router)
+/* A pause or a slow disk makes requests wait too. So a short wait counts only on a worker that has just had to refuse.
+ */
+static bool is_shedding(const struct hr_router *router, hr_ns now)
 {
-    return queued_ns_max(router) / SHED_PARTS;
-}
-
-/* A flow that waits only for more places of its own is no sign of an overload, if the window could hold all of it. */
-static hr_ns queue_wait_ns(const struct hr_router *router, hr_ns now)
-{
-    if (router->queue.count == 0) {
-        return 0;
+    if (now >= router->refused_at + SHEDDING_NS) {
+        return router->read_wait_ns >= queued_ns_max(router) / SHED_PARTS;
     }
-    if (hr_fair_queue_oldest_flow_length(&router->queue) >= hr_call_window_size_max(&router->window)) {
-        return now - hr_fair_queue_oldest_at(&router->queue);
-    }
-    const struct hr_fair_entry *next = hr_fair_queue_next(&router->queue);
-    return next != NULL ? now - next->queued_at : 0;
-}
-
-static bool is_queue_slow(const struct hr_router *router, hr_ns now)
-{
-    return queue_wait_ns(router, now) >= long_wait_ns(router);
-}
-
-/* True while any of the heaviest keys' checks are refused. A key that queues alone delays nobody else, and keeps its
- * share. */
-static bool is_shedding(struct hr_router *router, hr_ns now)
-{
-    hr_ns wait_ns = router->read_wait_ns;
-    if (hr_fair_queue_is_contended(&router->queue)) {
-        wait_ns = hr_max(wait_ns, queue_wait_ns(router, now));
-    }
-    hr_heavy_share_note_wait(&router->heavy_share, wait_ns, long_wait_ns(router), now);
-    return !hr_heavy_share_is_whole(&router->heavy_share) || is_queue_slow(router, now);
+    return router->queue.count > 0 || router->read_wait_ns > 0;
 }
 
 bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
 {
     hr_fair_queue_count_arrival(&router->queue, keys);
-    if (!is_shedding(router, now) || !hr_fair_queue_is_heaviest(&router->queue, keys)) {
-        return false;
-    }
-    const bool joins_slow_line = is_queue_slow(router, now) && hr_fair_queue_flow_length(&router->queue, keys) > 0;
-    return joins_slow_line || hr_heavy_share_refuses(&router->heavy_share);
+    return is_shedding(router, now) && hr_fair_queue_is_heaviest(&router->queue, keys);
 }
 
 /* The window does not bound what hot blocks decide, and that alone can take all of a worker's time. So the heaviest
- * keys are refused as soon as requests wait, and all keys while they wait too long to be read. */
+ * keys are refused on arrival, and all keys while they wait too long to be read. */
 bool hr_router_sheds(struct hr_router *router, const struct hr_prepared *counters, hr_ns now)
 {
+    if (hr_defect(SHEDDING_STAYS) && router->counts.overloaded > 0) {
+        hr_router_count_overload(router, now);
+        return true;
+    }
     if (!is_shedding(router, now)) {
         return false;
     }
@@ -265,18 +229,11 @@ bool hr_router_may_unblock(const struct hr_router *router, uint32_t promised)
 
 /* --- time --- */
 
-/* While the heaviest keys are refused on arrival, their queued checks do not stay for long either. */
 static hr_ns oldest_expires_at(const struct hr_router *router)
 {
-    const struct hr_fair_queue *queue = &router->queue;
-    const hr_ns queued_at = hr_fair_queue_oldest_at(queue);
-    const bool is_shed = router->refused_at >= queued_at && !hr_heavy_share_is_whole(&router->heavy_share) &&
-                         hr_fair_queue_is_entry_heaviest(queue, queue->oldest);
-    return queued_at + (is_shed ? long_wait_ns(router) : queued_ns_max(router));
+    return hr_fair_queue_oldest_at(&router->queue) + queued_ns_max(router);
 }
 
-/* A window that has shrunk has slow owners rather than dead ones, and more checks would only make them slower. So an
- * overdue check then keeps its place there, and only ceases to hold up its own flow. */
 static void free_overdue_places(struct hr_router *router, hr_ns now)
 {
     router->window_wake_at = INT64_MAX;
@@ -287,18 +244,15 @@ static void free_overdue_places(struct hr_router *router, hr_ns now)
         }
         if (now < leaves_window_at(router, job)) {
             router->window_wake_at = hr_min(router->window_wake_at, leaves_window_at(router, job));
-        } else if (!hr_call_window_has_shrunk(&router->window)) {
+        } else {
             hr_job_leave_window(router, job);
-        } else if (hr_fair_queue_is_in_flight(&router->queue, hr_job_index(router, job))) {
-            hr_fair_queue_end_flight(&router->queue, hr_job_index(router, job), false);
         }
     }
 }
 
 void hr_router_tick_queue(struct hr_router *router, hr_ns now)
 {
-    if (router->queue.waiting_flows > HR_FAIR_FLOWS / 2 &&
-        now - hr_fair_queue_oldest_at(&router->queue) >= queued_ns_max(router)) {
+    if (router->queue.waiting_flows > HR_FAIR_FLOWS / 2 && now >= oldest_expires_at(router)) {
         router->congested_until = now + CONGESTED_NS;
     }
     while (router->queue.count > 0 && now >= oldest_expires_at(router)) {

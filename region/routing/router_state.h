@@ -18,7 +18,6 @@
 #include "region/routing/call_window.h"
 #include "region/routing/call_wire.h"
 #include "region/routing/fair_queue.h"
-#include "region/routing/heavy_share.h"
 #include "region/routing/job_state.h"
 #include "region/routing/route.h"
 #include "region/routing/router.h"
@@ -119,7 +118,6 @@ struct hr_router {
     struct hr_fair_queue queue; /* of `jobs` */
     hr_ns window_wake_at;       /* no place in the window is overdue before this */
     hr_ns congested_until;      /* the queue stays short until then */
-    struct hr_heavy_share heavy_share;
     struct hr_silent_node silent_node;
     hr_ns read_wait_ns;
     hr_ns refused_at; /* the last time for overload */
@@ -200,12 +198,10 @@ void hr_job_refuse(struct hr_router *router, struct hr_job *job, hr_ns now);
 /* How many more of the clients' checks with params of this size may be accepted. */
 uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params_bytes);
 
-/* If needs_keys is false, a new check begins at once. If it is true, may_begin_check says whether it begins or queues.
- * A check that begins calls enter_window, with its keys or NULL if they were not needed, and then begin_timing once it
- * has a deadline. */
-bool hr_router_needs_keys(const struct hr_router *router, bool are_known);
-bool hr_router_may_begin_check(const struct hr_router *router, const struct hr_fair_keys *keys);
-void hr_job_enter_window(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys);
+/* A new check begins at once if may_begin_check is true, and otherwise queues. One that begins calls enter_window, and
+ * then begin_timing once it has a deadline. */
+bool hr_router_may_begin_check(const struct hr_router *router);
+void hr_job_enter_window(struct hr_router *router, struct hr_job *job);
 void hr_job_begin_timing(struct hr_router *router, struct hr_job *job, hr_ns now);
 
 /* Leaves out a counter that all requests share, since it does not tell a flood from the others. */

@@ -438,31 +438,6 @@ static void an_owner_is_never_skipped_if_the_fallback_would_deny(void **state)
     sim_close(sim);
 }
 
-static void a_spent_key_among_others_does_not_fill_the_window(void **state)
-{
-    (void)state;
-    struct sim *sim = open_region(quick);
-    (void)sim_check(sim, 0, FLOODER, CAPACITY, false);
-    sim_run(sim, MS(10));
-    const uint32_t first = sim_request_count(sim);
-    const uint64_t sent = hr_router_counts(sim_router(sim, 0)).sent;
-    for (uint32_t i = 0; i < 60; i++) {
-        for (uint32_t k = 0; k < 10; k++) {
-            (void)sim_check(sim, 0, FLOODER, 1, false);
-        }
-        (void)check_as(sim, i);
-    }
-    assert_in_range(hr_router_counts(sim_router(sim, 0)).sent - sent, 60 + 8, 60 + 40);
-
-    sim_run(sim, MS(20)); /* its places double in each round trip */
-    for (uint32_t i = 0; i < 660; i++) {
-        const struct sim_request *request = sim_request(sim, first + i);
-        assert_true(request->is_answered && !request->is_fault);
-        assert_int_equal(request->decision.allowed, i % 11 == 10);
-    }
-    sim_close(sim);
-}
-
 /* These floods have several keys. The last request is not part of them. */
 #define FLOODERS 8U
 static const char *const requests[FLOODERS + 1] = {"user=0 ip=0", "user=1 ip=1", "user=2 ip=2",
@@ -620,34 +595,25 @@ static void a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all(voi
     (void)state;
     struct sim *sim = open_region(quick);
     uint32_t of_flooder, of_others;
-    sim_set_read_wait(sim, 0, MS(24));
+    sim_set_read_wait(sim, 0, MS(49));
     count_refusals(sim, &of_flooder, &of_others);
     assert_true(of_flooder == 0 && of_others == 0);
-    sim_set_read_wait(sim, 0, MS(25));
+    sim_set_read_wait(sim, 0, MS(50));
     count_refusals(sim, &of_flooder, &of_others);
     assert_true(of_flooder > 300 && of_others == 0);
     sim_set_read_wait(sim, 0, MS(100));
     count_refusals(sim, &of_flooder, &of_others);
     assert_true(of_flooder > 300 && of_others > 30);
+    sim_set_read_wait(sim, 0, MS(1)); /* after a refusal, any wait counts */
+    count_refusals(sim, &of_flooder, &of_others);
+    assert_true(of_flooder > 300 && of_others == 0);
     sim_set_read_wait(sim, 0, 0);
-    sim_run(sim, MS(1100)); /* the flooder's share returns */
     count_refusals(sim, &of_flooder, &of_others);
     assert_true(of_flooder == 0 && of_others == 0);
-    sim_close(sim);
-}
-
-static void a_window_that_has_shrunk_keeps_its_places_until_the_answers(void **state)
-{
-    (void)state;
-    struct sim *sim = open_region((struct sim_net){.delay_min = MS(9), .delay_max = MS(9)});
-    for (uint32_t ms = 0; ms < 150; ms++) {
-        flood_a_moment(sim);
-    }
-    const uint64_t sent = hr_router_counts(sim_router(sim, 0)).sent;
-    for (uint32_t ms = 0; ms < 180; ms++) { /* ten round trips */
-        flood_a_moment(sim);
-    }
-    assert_in_range(hr_router_counts(sim_router(sim, 0)).sent - sent, 9 * 64, 11 * 64);
+    sim_run(sim, MS(1000));
+    sim_set_read_wait(sim, 0, MS(49));
+    count_refusals(sim, &of_flooder, &of_others);
+    assert_true(of_flooder == 0 && of_others == 0);
     sim_close(sim);
 }
 
@@ -704,28 +670,43 @@ static void a_short_stall_refuses_no_busy_key(void **state)
     sim_close(sim);
 }
 
-/* Four keys send 500 a second each. Their checks pile up behind slow answers, and the worker is idle afterwards. */
-static void modest_keys_are_not_refused_once_a_long_stall_is_over(void **state)
+/* Four keys send 2,000 a second each. Their checks pile up behind slow answers, and the worker is idle afterwards. */
+static void busy_keys_are_not_refused_once_a_long_stall_is_over(void **state)
 {
     (void)state;
+    enum { EACH_MS = 8 };
     struct sim *sim = open_region(quick);
     sim_set_min_deadline(sim, 0, HR_HEALTHY_DEADLINE_NS);
     uint32_t refused_in_stall = 0, refused_later = 0;
-    for (uint32_t ms = 0; ms < 1500; ms++) {
+    for (uint32_t ms = 0; ms < 900; ms++) {
         const hr_ns delay = ms < 500 ? MS(30) : MS(1) / 4;
         sim_set_net(sim, (struct sim_net){.delay_min = delay, .delay_max = delay});
-        for (uint32_t i = 0; i < 2; i++) {
-            (void)check_as(sim, (2 * ms + i) % 4);
+        for (uint32_t i = 0; i < EACH_MS; i++) {
+            (void)check_as(sim, i % 4);
         }
         sim_run(sim, MS(1));
     }
     sim_run(sim, MS(110));
     for (uint32_t i = 0; i < sim_request_count(sim); i++) {
-        refused_in_stall += i / 2 < 500 && sim_request(sim, i)->is_overload;
-        refused_later += i / 2 >= 750 && sim_request(sim, i)->is_overload;
+        refused_in_stall += i / EACH_MS < 500 && sim_request(sim, i)->is_overload;
+        refused_later += i / EACH_MS >= 600 && sim_request(sim, i)->is_overload;
     }
     assert_true(refused_in_stall > 0);
     assert_int_equal(refused_later, 0);
+    sim_close(sim);
+}
+
+/* Answers take 90 ms, as when owners wait for their disks, so the window shrinks to 64. */
+static void late_answers_do_not_keep_their_places(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region((struct sim_net){.delay_min = MS(45), .delay_max = MS(45)});
+    sim_set_min_deadline(sim, 0, HR_HEALTHY_DEADLINE_NS);
+    for (uint32_t ms = 0; ms < 2000; ms++) {
+        (void)check_as(sim, ms);
+        sim_run(sim, MS(1));
+    }
+    assert_none_refused(sim);
     sim_close(sim);
 }
 
@@ -748,18 +729,17 @@ int main(void)
         cmocka_unit_test(checks_with_a_long_deadline_do_not_hold_up_the_others),
         cmocka_unit_test(a_dead_owner_is_skipped_after_many_timeouts_until_it_is_heard),
         cmocka_unit_test(an_owner_is_never_skipped_if_the_fallback_would_deny),
-        cmocka_unit_test(a_spent_key_among_others_does_not_fill_the_window),
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood_that_takes_all_coordinators),
         cmocka_unit_test(a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not),
         cmocka_unit_test(a_refusal_that_overtakes_a_second_call_marks_the_usage),
         cmocka_unit_test(a_refusal_after_a_silent_owner_marks_the_usage),
         cmocka_unit_test(a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end),
         cmocka_unit_test(a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all),
-        cmocka_unit_test(a_window_that_has_shrunk_keeps_its_places_until_the_answers),
         cmocka_unit_test(a_window_that_has_shrunk_refuses_no_key_for_a_dead_owner_while_it_has_room),
         cmocka_unit_test(a_dead_second_owner_is_no_overload),
         cmocka_unit_test(a_short_stall_refuses_no_busy_key),
-        cmocka_unit_test(modest_keys_are_not_refused_once_a_long_stall_is_over),
+        cmocka_unit_test(busy_keys_are_not_refused_once_a_long_stall_is_over),
+        cmocka_unit_test(late_answers_do_not_keep_their_places),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
