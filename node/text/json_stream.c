@@ -5,7 +5,9 @@
 
 static void write_bytes(void *stream, struct hr_span bytes)
 {
-    if (bytes.bytes > 0) {
+    if (bytes.bytes == 1) { /* most pieces; fwrite costs several times as much */
+        (void)fputc(bytes.at[0], stream);
+    } else if (bytes.bytes > 0) {
         (void)fwrite(bytes.at, 1, bytes.bytes, stream);
     }
 }

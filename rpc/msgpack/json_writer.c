@@ -3,13 +3,10 @@
 #include "base/json_string.h"
 #include "rpc/msgpack/scalar.h"
 
-HR_JSON_INLINE void put(struct hr_json *json, struct hr_span bytes)
+/* Not inline: a byte whose address is taken costs its function a stack guard. */
+__attribute__((noinline)) static void stream_byte(struct hr_json *json, char byte)
 {
-    if (json->packer != NULL) {
-        hr_pack_raw(json->packer, bytes.at, bytes.bytes);
-    } else {
-        json->write(json->stream, bytes);
-    }
+    json->write(json->stream, (struct hr_span){&byte, 1});
 }
 
 HR_JSON_INLINE void put_byte(struct hr_json *json, char byte)
@@ -17,7 +14,7 @@ HR_JSON_INLINE void put_byte(struct hr_json *json, char byte)
     if (json->packer != NULL) {
         hr_pack_byte(json->packer, (uint8_t)byte);
     } else {
-        json->write(json->stream, (struct hr_span){&(char){byte}, 1});
+        stream_byte(json, byte);
     }
 }
 
@@ -32,25 +29,47 @@ HR_JSON_INLINE void put_separator(struct hr_json *json, char separator)
 
 /* --- values --- */
 
-void hr_json_put_raw(struct hr_json *json, struct hr_span value)
+/* Not inline, so that the common case of hr_json_put_name needs no stack frame. */
+__attribute__((noinline)) static void put_name_in_pieces(struct hr_json *json, struct hr_span name)
 {
-    put(json, value);
+    put_byte(json, '"');
+    hr_json_put_raw(json, name);
+    put_byte(json, '"');
 }
 
 void hr_json_put_name(struct hr_json *json, struct hr_span name)
 {
-    put_byte(json, '"');
-    put(json, name);
-    put_byte(json, '"');
+    struct hr_packer *packer = json->packer;
+    if (packer == NULL || name.bytes == 0 || packer->wanted + name.bytes + 2 > packer->room) {
+        put_name_in_pieces(json, name);
+        return;
+    }
+    char *at = packer->at + packer->wanted;
+    packer->wanted += name.bytes + 2;
+    at[0] = '"';
+    at[name.bytes + 1] = '"';
+    memcpy(at + 1, name.at, name.bytes);
+}
+
+static void put_characters(struct hr_json *json, struct hr_span text)
+{
+    char piece[256];
+    while (text.bytes > 0) {
+        hr_json_put_raw(json, (struct hr_span){piece, hr_json_escape(&text, piece, sizeof(piece))});
+    }
 }
 
 void hr_json_put_text(struct hr_json *json, const struct hr_span *parts, size_t count)
 {
-    char piece[256];
+    struct hr_packer *packer = json->packer;
     put_byte(json, '"');
     for (size_t i = 0; i < count; i++) {
-        for (struct hr_span rest = parts[i]; rest.bytes > 0;) {
-            put(json, (struct hr_span){piece, hr_json_escape(&rest, piece, sizeof(piece))});
+        struct hr_span rest = parts[i];
+        if (packer != NULL && packer->wanted < packer->room) {
+            packer->wanted += hr_json_escape(&rest, packer->at + packer->wanted, packer->room - packer->wanted);
+        }
+        if (rest.bytes > 0) {
+            put_characters(json, rest);
         }
     }
     put_byte(json, '"');
@@ -59,7 +78,7 @@ void hr_json_put_text(struct hr_json *json, const struct hr_span *parts, size_t 
 void hr_json_put_whole(struct hr_json *json, uint64_t number)
 {
     struct hr_digits digits;
-    put(json, hr_digits_of(number, &digits));
+    hr_json_put_raw(json, hr_digits_of(number, &digits));
 }
 
 /* Returns the magnitude. */
@@ -94,7 +113,6 @@ void hr_json_put_millionths(struct hr_json *json, int64_t millionths)
 
 void hr_json_put_prefix(struct hr_json *json, const char *key)
 {
-    json->has_key = false;
     if (json->needs_comma) {
         put_separator(json, ',');
     }
@@ -104,14 +122,35 @@ void hr_json_put_prefix(struct hr_json *json, const char *key)
     }
 }
 
-void hr_json_key(struct hr_json *json, struct hr_span key)
+HR_JSON_INLINE void begin_key(struct hr_json *json)
 {
     hr_assert((json->objects & 1) != 0 && !json->has_key);
-    hr_json_put_prefix(json, NULL);
-    hr_json_put_text(json, &key, 1);
-    put_separator(json, ':');
+    if (json->needs_comma) {
+        put_separator(json, ',');
+    }
     json->needs_comma = false;
     json->has_key = true;
+}
+
+void hr_json_key(struct hr_json *json, struct hr_span key)
+{
+    begin_key(json);
+    hr_json_put_text(json, &key, 1);
+    put_separator(json, ':');
+}
+
+void hr_json_name_key(struct hr_json *json, struct hr_span key)
+{
+    begin_key(json);
+    hr_json_put_name(json, key);
+    put_separator(json, ':');
+}
+
+void hr_json_bare_key(struct hr_json *json, struct hr_span key)
+{
+    begin_key(json);
+    hr_json_put_raw(json, key);
+    put_separator(json, ':');
 }
 
 void hr_json_put_open(struct hr_json *json, char bracket)

@@ -14,8 +14,9 @@
  * It writes into a packer that serves as a bounded text, or to a stream (node/text/json_stream.h). No call fails: ask
  * the packer or the stream at the end.
  *
- * It is no library because Jansson and YAJL take the heap, which workers and pure layers may not, and would change
- * released output: both escape other characters than base/json_string.h does, and neither replaces invalid UTF-8.
+ * No library does this job. Jansson builds a tree on the heap, which pure layers may not use, and refuses text that is
+ * not UTF-8. YAJL refuses such text or passes it on. Both escape other characters than base/json_string.h does, so they
+ * would change released output.
  *
  * Thread: any. Pure. Memory: the caller's. */
 #ifndef HR_RPC_MSGPACK_JSON_WRITER_H
@@ -42,7 +43,6 @@ struct hr_json {
 
 void hr_json_put_prefix(struct hr_json *json, const char *key);
 void hr_json_put_open(struct hr_json *json, char bracket);
-void hr_json_put_raw(struct hr_json *json, struct hr_span value);
 void hr_json_put_name(struct hr_json *json, struct hr_span name);
 void hr_json_put_text(struct hr_json *json, const struct hr_span *parts, size_t count);
 void hr_json_put_whole(struct hr_json *json, uint64_t number);
@@ -51,6 +51,15 @@ void hr_json_put_millionths(struct hr_json *json, int64_t millionths);
 
 /* Inline, so that a literal key costs a few stores: the workers write the decision log and HTTP answers. */
 #define HR_JSON_INLINE __attribute__((always_inline)) static inline
+
+HR_JSON_INLINE void hr_json_put_raw(struct hr_json *json, struct hr_span bytes)
+{
+    if (json->packer != NULL) {
+        hr_pack_raw(json->packer, bytes.at, bytes.bytes);
+    } else {
+        json->write(json->stream, bytes);
+    }
+}
 
 /* Writes the comma and the key that precede a value. */
 HR_JSON_INLINE void hr_json_begin_value(struct hr_json *json, const char *key)
@@ -66,6 +75,8 @@ HR_JSON_INLINE void hr_json_begin_value(struct hr_json *json, const char *key)
         *quote = '"';
         memcpy(quote + 1, key, key_bytes);       /* NOLINT(bugprone-not-null-terminated-result) */
         memcpy(quote + 1 + key_bytes, "\":", 2); /* NOLINT(bugprone-not-null-terminated-result) */
+    } else if (key == NULL && json->has_key) {
+        json->has_key = false;
     } else {
         hr_json_put_prefix(json, key);
     }
@@ -93,8 +104,14 @@ void hr_json_begin_array(struct hr_json *json);
 void hr_json_end_object(struct hr_json *json);
 void hr_json_end_array(struct hr_json *json);
 
-/* A key of any bytes, such as an attribute's name. Its value comes next, with a NULL key. */
+/* A key of any bytes. Its value comes next, with a NULL key. */
 void hr_json_key(struct hr_json *json, struct hr_span key);
+
+/* The same without escapes, as in hr_json_name. */
+void hr_json_name_key(struct hr_json *json, struct hr_span key);
+
+/* The same without quotes either, for YAML's flow style. */
+void hr_json_bare_key(struct hr_json *json, struct hr_span key);
 
 /* A line break after the outermost value. Another value may follow. */
 void hr_json_end_line(struct hr_json *json);
@@ -155,7 +172,12 @@ HR_JSON_INLINE void hr_json_raw(struct hr_json *json, const char *key, struct hr
 
 HR_JSON_INLINE void hr_json_bool(struct hr_json *json, const char *key, bool value)
 {
-    hr_json_raw(json, key, value ? HR_SPAN("true") : HR_SPAN("false"));
+    hr_json_begin_value(json, key);
+    if (value) {
+        hr_json_put_raw(json, HR_SPAN("true"));
+    } else {
+        hr_json_put_raw(json, HR_SPAN("false"));
+    }
 }
 
 HR_JSON_INLINE void hr_json_null(struct hr_json *json, const char *key)

@@ -57,7 +57,8 @@ static void write_nested(struct hr_json *json)
     hr_json_bool(json, "c", true);
     hr_json_raw(json, "d", HR_SPAN("[1]"));
     hr_json_end_object(json);
-    hr_json_name(json, "e", HR_SPAN("f"));
+    hr_json_name_key(json, HR_SPAN("e"));
+    hr_json_name(json, NULL, HR_SPAN("f"));
     hr_json_end_object(json);
     hr_json_end_line(json);
     hr_json_bool(json, NULL, false);
