@@ -3,22 +3,24 @@
 #include "base/assert.h"
 #include "base/u128.h"
 #include "rpc/api/hex.h"
-#include "rpc/msgpack/json_out.h"
 
-void hr_entry_begin(struct hr_entry_author *author, struct hr_span event, struct hr_wall at, struct hr_packer *out)
+void hr_entry_begin(struct hr_entry_author *author, struct hr_span event, struct hr_wall at, struct hr_json *json)
 {
     if (author->time_text[0] == '\0' || author->time_ms != at.ns / HR_NS_PER_MS) {
         author->time_ms = at.ns / HR_NS_PER_MS;
         hr_instant_text(at, author->time_text);
     }
-    HR_JSON_PUT(out, HR_ENTRY_START);
-    hr_pack_raw(out, author->time_text, HR_INSTANT_TEXT_BYTES - 1);
-    HR_JSON_PUT(out, "\",\"event\":");
-    hr_pack_json_name(out, event);
-    HR_JSON_PUT(out, ",\"node\":");
-    hr_pack_json_name(out, author->node);
-    HR_JSON_PUT(out, ",\"region\":");
-    hr_pack_json_name(out, author->region);
+    hr_json_begin_object(json);
+    hr_json_name(json, "ts", (struct hr_span){author->time_text, HR_INSTANT_TEXT_BYTES - 1});
+    hr_json_name(json, "event", event);
+    hr_json_name(json, "node", author->node);
+    hr_json_name(json, "region", author->region);
+}
+
+void hr_entry_end(struct hr_json *json)
+{
+    hr_json_end_object(json);
+    hr_json_end_line(json);
 }
 
 /* --- attributes --- */
@@ -31,15 +33,14 @@ static bool is_signal(const struct hr_entry_author *author, struct hr_span name)
 }
 
 static void put_attribute(const struct hr_entry_author *author, const struct hr_attribute *attribute, bool is_own,
-                          struct hr_packer *out)
+                          struct hr_json *json)
 {
     char hash[HR_HASHED_VALUE_BYTES];
-    hr_pack_json_name(out, attribute->name);
-    hr_pack_byte(out, ':');
+    hr_json_name_key(json, attribute->name);
     if (is_own || hr_attribute_is_safe(author->safe, attribute->name)) {
-        hr_pack_json_text(out, attribute->value);
+        hr_json_text(json, NULL, attribute->value);
     } else {
-        hr_pack_json_name(out, hr_attribute_hash(&author->key, attribute->value, hash));
+        hr_json_name(json, NULL, hr_attribute_hash(&author->key, attribute->value, hash));
     }
 }
 
@@ -118,7 +119,7 @@ static bool split_envoy_key(struct hr_span text, struct envoy_key *ret_key)
 
 /* The entries of an Envoy descriptor count as attributes, so that a customer is found by them. */
 static void put_descriptor(const struct hr_entry_author *author, const struct hr_attribute *attributes, uint32_t count,
-                           struct hr_packer *out)
+                           struct hr_json *json)
 {
     struct envoy_key key;
     uint32_t at = 0;
@@ -127,73 +128,64 @@ static void put_descriptor(const struct hr_entry_author *author, const struct hr
     }
     for (uint32_t i = 0; at < count && i < key.count; i++) {
         if (!has_name(attributes, count, key.entries[i].name) && !has_name(key.entries, i, key.entries[i].name)) {
-            hr_pack_byte(out, ',');
-            put_attribute(author, &key.entries[i], false, out);
+            put_attribute(author, &key.entries[i], false, json);
         }
     }
 }
 
 void hr_entry_attributes(const struct hr_entry_author *author, const struct hr_attribute *attributes, uint32_t count,
-                         struct hr_packer *out)
+                         struct hr_json *json)
 {
-    HR_JSON_PUT(out, ",\"attributes\":{");
+    hr_json_begin_object_at(json, "attributes");
     for (uint32_t i = 0; i < count; i++) {
-        if (i > 0) {
-            hr_pack_byte(out, ',');
-        }
-        put_attribute(author, &attributes[i], is_signal(author, attributes[i].name), out);
+        put_attribute(author, &attributes[i], is_signal(author, attributes[i].name), json);
     }
-    put_descriptor(author, attributes, count, out);
-    hr_pack_byte(out, '}');
+    put_descriptor(author, attributes, count, json);
+    hr_json_end_object(json);
 }
 
 /* --- decisions --- */
 
 /* null: no wait helps. */
-static void put_wait(int64_t wait_ms, struct hr_packer *out)
+HR_JSON_INLINE void put_wait(const char *key, int64_t wait_ms, struct hr_json *json)
 {
     if (wait_ms == HR_NEVER_MS) {
-        HR_JSON_PUT(out, "null");
+        hr_json_null(json, key);
     } else {
-        hr_pack_json_whole(out, (uint64_t)wait_ms);
+        hr_json_whole(json, key, (uint64_t)wait_ms);
     }
 }
 
-static void put_id(struct hr_id128 id, struct hr_packer *out)
+HR_JSON_INLINE void put_id(const char *key, struct hr_id128 id, struct hr_json *json)
 {
     char digits[HR_LEASE_TEXT_BYTES];
     hr_hex_write(id, digits);
-    hr_pack_json_name(out, (struct hr_span){digits, sizeof(digits)});
+    hr_json_name(json, key, (struct hr_span){digits, sizeof(digits)});
 }
 
-static void put_numbers(const struct hr_row *row, struct hr_packer *out)
+static void put_numbers(const struct hr_row *row, struct hr_json *json)
 {
-    HR_JSON_PUT(out, ",\"limit\":");
-    hr_pack_json_whole(out, hr_row_capacity(row));
-    HR_JSON_PUT(out, ",\"remaining\":");
-    hr_pack_json_whole(out, row->remaining);
-    HR_JSON_PUT(out, ",\"reset_after_ms\":");
-    put_wait(row->reset_after_ms, out);
-    HR_JSON_PUT(out, ",\"counter\":");
-    put_id(row->counter, out);
+    hr_json_whole(json, "limit", hr_row_capacity(row));
+    hr_json_whole(json, "remaining", row->remaining);
+    put_wait("reset_after_ms", row->reset_after_ms, json);
+    put_id("counter", row->counter, json);
 }
 
-static void put_mode(const struct hr_row *row, struct hr_packer *out)
+static void put_mode(const struct hr_row *row, struct hr_json *json)
 {
     if (hr_row_mode(row) == HR_SHADOW) {
-        HR_JSON_PUT(out, ",\"mode\":\"shadow\"");
+        hr_json_name(json, "mode", HR_SPAN("shadow"));
     }
 }
 
-static void put_row(const struct hr_row *row, struct hr_packer *out)
+static void put_row(const struct hr_row *row, struct hr_json *json)
 {
-    HR_JSON_PUT(out, "{\"name\":");
-    hr_pack_json_name(out, row->limit->name);
-    HR_JSON_PUT(out, ",\"allowed\":");
-    hr_pack_json_bool(out, row->allowed);
-    put_mode(row, out);
-    put_numbers(row, out);
-    hr_pack_byte(out, '}');
+    hr_json_begin_object(json);
+    hr_json_name(json, "name", row->limit->name);
+    hr_json_bool(json, "allowed", row->allowed);
+    put_mode(row, json);
+    put_numbers(row, json);
+    hr_json_end_object(json);
 }
 
 static struct hr_span reason_of(const struct hr_decision *decision)
@@ -212,63 +204,53 @@ static struct hr_span reason_of(const struct hr_decision *decision)
     return decision->row_count == 0 ? HR_SPAN("no_limit") : HR_SPAN("within_limits");
 }
 
-static void put_verdict(const struct hr_decision *decision, struct hr_packer *out)
+static void put_verdict(const struct hr_decision *decision, struct hr_json *json)
 {
     struct hr_span decider = hr_decision_decider(decision);
-    HR_JSON_PUT(out, ",\"allowed\":");
-    hr_pack_json_bool(out, decision->allowed);
-    HR_JSON_PUT(out, ",\"reason\":");
-    hr_pack_json_name(out, reason_of(decision));
+    hr_json_bool(json, "allowed", decision->allowed);
+    hr_json_name(json, "reason", reason_of(decision));
     if (decider.bytes > 0) {
-        HR_JSON_PUT(out, ",\"decided_by\":");
-        hr_pack_json_name(out, decider);
+        hr_json_name(json, "decided_by", decider);
     }
     if (!decision->allowed) {
-        HR_JSON_PUT(out, ",\"retry_after_ms\":");
-        put_wait(decision->retry_after_ms, out);
+        put_wait("retry_after_ms", decision->retry_after_ms, json);
     }
     if (decision->delay_ms > 0) {
-        HR_JSON_PUT(out, ",\"delay_ms\":");
-        put_wait(decision->delay_ms, out);
+        put_wait("delay_ms", decision->delay_ms, json);
     }
 }
 
 static void put_circumstances(const struct hr_entry_author *author, const struct hr_observation *observation,
-                              struct hr_packer *out)
+                              struct hr_json *json)
 {
     if (observation->rule != NULL) {
-        HR_JSON_PUT(out, ",\"rule\":");
-        hr_pack_json_name(out, observation->rule->name);
+        hr_json_name(json, "rule", observation->rule->name);
     }
     if (observation->is_degraded) {
-        HR_JSON_PUT(out, ",\"degraded\":true");
+        hr_json_bool(json, "degraded", true);
     }
     if (observation->is_audited) {
-        HR_JSON_PUT(out, ",\"audit\":true");
+        hr_json_bool(json, "audit", true);
     }
-    HR_JSON_PUT(out, ",\"cost\":");
-    hr_pack_json_whole(out, observation->cost);
-    HR_JSON_PUT(out, ",\"sample_rate\":");
-    hr_pack_json_millionths(out, observation->rate_ppm);
-    HR_JSON_PUT(out, ",\"policy_version\":");
-    hr_pack_json_name(out, hr_policy_version_text(&author->policy));
+    hr_json_whole(json, "cost", observation->cost);
+    hr_json_millionths(json, "sample_rate", observation->rate_ppm);
+    hr_json_name(json, "policy_version", hr_policy_version_text(&author->policy));
 }
 
 void hr_entry_decision(struct hr_entry_author *author, const struct hr_observation *observation, struct hr_packer *out)
 {
     const struct hr_decision *decision = observation->decision;
-    hr_entry_begin(author, HR_SPAN("decision"), observation->now.wall, out);
-    put_verdict(decision, out);
-    put_circumstances(author, observation, out);
-    hr_entry_attributes(author, observation->attributes, observation->attribute_count, out);
-    HR_JSON_PUT(out, ",\"limits\":[");
+    struct hr_json *json = &(struct hr_json){.packer = out};
+    hr_entry_begin(author, HR_SPAN("decision"), observation->now.wall, json);
+    put_verdict(decision, json);
+    put_circumstances(author, observation, json);
+    hr_entry_attributes(author, observation->attributes, observation->attribute_count, json);
+    hr_json_begin_array_at(json, "limits");
     for (uint32_t i = 0; i < decision->row_count; i++) {
-        if (i > 0) {
-            hr_pack_byte(out, ',');
-        }
-        put_row(&decision->rows[i], out);
+        put_row(&decision->rows[i], json);
     }
-    HR_JSON_PUT(out, "]}\n");
+    hr_json_end_array(json);
+    hr_entry_end(json);
 }
 
 /* The part of the capacity that is spent at the level. It is rounded down, so that 100 % means that nothing is left. */
@@ -285,21 +267,18 @@ static uint64_t spent_ppm_of(const struct hr_threshold *threshold)
 void hr_entry_threshold(struct hr_entry_author *author, const struct hr_threshold *threshold, struct hr_wall at,
                         struct hr_packer *out)
 {
-    hr_entry_begin(author, HR_SPAN("threshold"), at, out);
-    HR_JSON_PUT(out, ",\"id\":");
-    put_id(threshold->id, out);
-    HR_JSON_PUT(out, ",\"percent\":");
-    hr_pack_json_millionths(out, (int64_t)spent_ppm_of(threshold) * 100);
+    struct hr_json *json = &(struct hr_json){.packer = out};
+    hr_entry_begin(author, HR_SPAN("threshold"), at, json);
+    put_id("id", threshold->id, json);
+    hr_json_millionths(json, "percent", (int64_t)spent_ppm_of(threshold) * 100);
     if (threshold->row->limit->has_warn_left) {
-        HR_JSON_PUT(out, ",\"left\":");
-        hr_pack_json_whole(out, threshold->level);
+        hr_json_whole(json, "left", threshold->level);
     }
-    HR_JSON_PUT(out, ",\"name\":");
-    hr_pack_json_name(out, threshold->row->limit->name);
-    put_mode(threshold->row, out);
-    put_numbers(threshold->row, out);
-    hr_entry_attributes(author, threshold->staged->attributes, threshold->staged->attribute_count, out);
-    HR_JSON_PUT(out, "}\n");
+    hr_json_name(json, "name", threshold->row->limit->name);
+    put_mode(threshold->row, json);
+    put_numbers(threshold->row, json);
+    hr_entry_attributes(author, threshold->staged->attributes, threshold->staged->attribute_count, json);
+    hr_entry_end(json);
 }
 
 /* --- the log's own --- */
@@ -308,21 +287,20 @@ void hr_entry_loss(struct hr_entry_author *author, const struct hr_audit_loss *l
                    struct hr_packer *out)
 {
     char since[HR_INSTANT_TEXT_BYTES];
-    hr_entry_begin(author, HR_SPAN("lost"), at, out);
-    HR_JSON_PUT(out, ",\"missing\":");
-    hr_pack_json_whole(out, loss->count);
-    HR_JSON_PUT(out, ",\"cause\":");
-    hr_pack_json_name(out, hr_span_of(loss->cause));
+    struct hr_json *json = &(struct hr_json){.packer = out};
+    hr_entry_begin(author, HR_SPAN("lost"), at, json);
+    hr_json_whole(json, "missing", loss->count);
+    hr_json_name(json, "cause", hr_span_of(loss->cause));
     if (loss->since.ns != 0) {
         hr_instant_text(loss->since, since);
-        HR_JSON_PUT(out, ",\"since\":");
-        hr_pack_json_name(out, hr_span_of(since));
+        hr_json_name(json, "since", hr_span_of(since));
     }
-    HR_JSON_PUT(out, "}\n");
+    hr_entry_end(json);
 }
 
 void hr_entry_mark(struct hr_entry_author *author, const char *event, struct hr_wall at, struct hr_packer *out)
 {
-    hr_entry_begin(author, hr_span_of(event), at, out);
-    HR_JSON_PUT(out, "}\n");
+    struct hr_json *json = &(struct hr_json){.packer = out};
+    hr_entry_begin(author, hr_span_of(event), at, json);
+    hr_entry_end(json);
 }

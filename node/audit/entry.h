@@ -13,6 +13,7 @@
 #include "node/metrics/safe_attributes.h"
 #include "node/text/time_text.h"
 #include "rpc/api/reply.h"
+#include "rpc/msgpack/json_writer.h"
 
 /* More than the longest: 32 safe values of 1 KiB that are all escapes, and 128 rows. */
 #define HR_ENTRY_BYTES_MAX (256U << 10)
@@ -76,9 +77,10 @@ void hr_entry_loss(struct hr_entry_author *author, const struct hr_audit_loss *l
 /* "started" or "stopped". */
 void hr_entry_mark(struct hr_entry_author *author, const char *event, struct hr_wall at, struct hr_packer *out);
 
-/* For the files of this header. Each writes fields of an object that is open. */
-void hr_entry_begin(struct hr_entry_author *author, struct hr_span event, struct hr_wall at, struct hr_packer *out);
+/* For the files of this header. hr_entry_begin opens the entry's object, and hr_entry_end closes it and the line. */
+void hr_entry_begin(struct hr_entry_author *author, struct hr_span event, struct hr_wall at, struct hr_json *json);
 void hr_entry_attributes(const struct hr_entry_author *author, const struct hr_attribute *attributes, uint32_t count,
-                         struct hr_packer *out);
+                         struct hr_json *json);
+void hr_entry_end(struct hr_json *json);
 
 #endif

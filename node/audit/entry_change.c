@@ -3,7 +3,6 @@
 
 #include "node/audit/entry.h"
 #include "rpc/api/hex.h"
-#include "rpc/msgpack/json_out.h"
 #include "rpc/msgpack/to_json.h"
 
 /* --- a limit, whose conditions hold attribute values --- */
@@ -73,15 +72,17 @@ static bool redact(const struct hr_entry_author *author, struct hr_unpacker *in,
 }
 
 /* Left out where it is too long, which a limit with thousands of patterns may be: the change itself must be logged. */
-static void put_limit(const struct hr_entry_author *author, struct hr_span limit, struct hr_packer *out)
+static void put_limit(const struct hr_entry_author *author, struct hr_span limit, struct hr_json *json)
 {
     enum { BYTES_MAX = 24 << 10 };
     struct hr_packer redacted = {.at = malloc(BYTES_MAX), .room = BYTES_MAX};
-    size_t before = out->wanted;
-    HR_JSON_PUT(out, ",\"limit\":");
+    const struct hr_json before = *json;
+    const size_t bytes_before = json->packer->wanted;
+    hr_json_key(json, HR_SPAN("limit"));
     if (redacted.at == NULL || !redact(author, &(struct hr_unpacker){limit}, PLACE_LIMIT, &redacted) ||
-        !hr_packer_fits(&redacted) || hr_value_to_json(hr_packer_bytes(&redacted), out) != HR_OK) {
-        out->wanted = before;
+        !hr_packer_fits(&redacted) || hr_json_strict_value(json, hr_packer_bytes(&redacted)) != HR_OK) {
+        *json = before;
+        json->packer->wanted = bytes_before;
     }
     free(redacted.at);
 }
@@ -89,81 +90,72 @@ static void put_limit(const struct hr_entry_author *author, struct hr_span limit
 /* --- other parameters --- */
 
 /* Any attribute may be looked up in a list, so its entries are never safe. */
-static void put_values(const struct hr_entry_author *author, struct hr_values values, struct hr_packer *out)
+static void put_values(const struct hr_entry_author *author, struct hr_values values, struct hr_json *json)
 {
     char hash[HR_HASHED_VALUE_BYTES];
     struct hr_span value;
-    HR_JSON_PUT(out, ",\"values\":[");
+    hr_json_begin_array_at(json, "values");
     while (hr_values_next(&values, &value)) {
-        hr_pack_json_name(out, hr_attribute_hash(&author->key, value, hash));
-        if (values.count > 0) {
-            hr_pack_byte(out, ',');
-        }
+        hr_json_name(json, NULL, hr_attribute_hash(&author->key, value, hash));
     }
-    hr_pack_byte(out, ']');
+    hr_json_end_array(json);
 }
 
-static void put_params(const struct hr_entry_author *author, const struct hr_params *params, struct hr_packer *out)
+static void put_params(const struct hr_entry_author *author, const struct hr_params *params, struct hr_json *json)
 {
     if ((params->present & HR_PARAM_BIT(HR_PARAM_VALUES)) != 0) {
-        put_values(author, params->values, out);
+        put_values(author, params->values, json);
     }
     if ((params->present & HR_PARAM_BIT(HR_PARAM_TTL)) != 0) {
-        HR_JSON_PUT(out, ",\"ttl_ms\":");
-        hr_pack_json_whole(out, params->ttl_ns / HR_NS_PER_MS);
+        hr_json_whole(json, "ttl_ms", params->ttl_ns / HR_NS_PER_MS);
     }
     if ((params->present & HR_PARAM_BIT(HR_PARAM_VALUE)) != 0) {
-        HR_JSON_PUT(out, ",\"value\":");
-        hr_pack_json_millionths(out, params->value_millionths);
+        hr_json_millionths(json, "value", params->value_millionths);
     }
     if ((params->present & HR_PARAM_BIT(HR_PARAM_AMOUNT)) != 0) {
-        HR_JSON_PUT(out, ",\"amount\":");
-        hr_pack_json_whole(out, params->amount);
+        hr_json_whole(json, "amount", params->amount);
     }
     if ((params->present & HR_PARAM_BIT(HR_PARAM_ID)) != 0 && hr_hex_read(params->id, &(struct hr_id128){0})) {
-        HR_JSON_PUT(out, ",\"override\":"); /* no other change has an id */
-        hr_pack_json_name(out, params->id);
+        hr_json_name(json, "override", params->id); /* no other change has an id */
     }
     if (params->limit_count > 0) {
-        HR_JSON_PUT(out, ",\"names\":[");
-    }
-    for (uint32_t i = 0; i < params->limit_count; i++) {
-        hr_pack_json_name(out, params->limits[i]);
-        hr_pack_byte(out, i + 1 < params->limit_count ? ',' : ']');
+        hr_json_begin_array_at(json, "names");
+        for (uint32_t i = 0; i < params->limit_count; i++) {
+            hr_json_text(json, NULL, params->limits[i]);
+        }
+        hr_json_end_array(json);
     }
 }
 
-static void put_field(const char *key, struct hr_span text, struct hr_packer *out)
+static void put_field(const char *key, struct hr_span text, struct hr_json *json)
 {
     if (text.bytes > 0) {
-        hr_pack_byte(out, ',');
-        hr_pack_json_name(out, hr_span_of(key));
-        hr_pack_byte(out, ':');
-        hr_pack_json_text(out, text);
+        hr_json_text(json, key, text);
     }
 }
 
 void hr_entry_change(struct hr_entry_author *author, const struct hr_change *change, struct hr_wall at,
                      struct hr_packer *out)
 {
-    hr_entry_begin(author, HR_SPAN("change"), at, out);
-    put_field("action", change->action, out);
-    put_field("name", change->name, out);
-    put_field("result", change->result, out);
-    put_field("token", change->token, out);
+    struct hr_json *json = &(struct hr_json){.packer = out};
+    hr_entry_begin(author, HR_SPAN("change"), at, json);
+    put_field("action", change->action, json);
+    put_field("name", change->name, json);
+    put_field("result", change->result, json);
+    put_field("token", change->token, json);
     if (change->token.bytes == 0) {
-        HR_JSON_PUT(out, ",\"token\":null");
+        hr_json_null(json, "token");
     }
-    put_field("door", change->door, out);
-    put_field("policy_version", hr_policy_version_text(&author->policy), out);
+    put_field("door", change->door, json);
+    put_field("policy_version", hr_policy_version_text(&author->policy), json);
     if (change->params != NULL) {
-        put_params(author, change->params, out);
+        put_params(author, change->params, json);
     }
     if (change->attribute_count > 0) {
-        hr_entry_attributes(author, change->attributes, change->attribute_count, out);
+        hr_entry_attributes(author, change->attributes, change->attribute_count, json);
     }
     if (change->limit.bytes > 0) {
-        put_limit(author, change->limit, out);
+        put_limit(author, change->limit, json);
     }
-    HR_JSON_PUT(out, "}\n");
+    hr_entry_end(json);
 }

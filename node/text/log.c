@@ -1,65 +1,18 @@
 #include "node/text/log.h"
 
-#include <inttypes.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <string.h>
-
 #include "base/json_string.h"
 #include "node/text/time_text.h"
+#include "rpc/msgpack/json_writer.h"
 
 /* Kept free while fields are written, so that any line can still be marked and ended. */
 #define TAIL_BYTES (sizeof(",\"cut\":true}\n") - 1)
 
-#define PIECE_BYTES_MAX 64 /* of a number */
-
+/* logfmt's numbers and quoted texts are those of JSON, so the writer serves both formats. */
 struct line {
     enum hr_log_format format;
-    bool is_cut;
-    size_t used, room; /* used is never more than room */
-    char *at;
+    struct hr_packer out;
+    struct hr_json json; /* writes into `out` */
 };
-
-/* All or nothing, and after the first that did not fit, nothing. */
-static void put(struct line *line, struct hr_span piece)
-{
-    if (line->is_cut || piece.bytes > line->room - line->used) {
-        line->is_cut = true;
-        return;
-    }
-    memcpy(line->at + line->used, piece.at, piece.bytes);
-    line->used += piece.bytes;
-}
-
-/* Into the room that was kept free. */
-static void put_tail(struct line *line, struct hr_span piece)
-{
-    memcpy(line->at + line->used, piece.at, piece.bytes);
-    line->used += piece.bytes;
-}
-
-__attribute__((format(printf, 2, 3))) static void put_format(struct line *line, const char *format, ...)
-{
-    char piece[PIECE_BYTES_MAX];
-    va_list args;
-    va_start(args, format);
-    int count = vsnprintf(piece, sizeof(piece), format, args);
-    va_end(args);
-    if (count > 0 && (size_t)count < sizeof(piece)) { /* it fits: every caller's pieces are bounded */
-        put(line, (struct hr_span){piece, (size_t)count});
-    }
-}
-
-/* Texts. */
-
-/* As many characters as fit, with `reserved` bytes left free. */
-static void put_characters(struct line *line, struct hr_span text, size_t reserved)
-{
-    if (!line->is_cut) {
-        line->used += hr_json_escape(&text, line->at + line->used, line->room - line->used - reserved);
-        line->is_cut = text.bytes > 0;
-    }
-}
 
 /* What logfmt can show as it is: visible ASCII but for the quote, the backslash and the equals sign. */
 static bool is_bare(struct hr_span text)
@@ -73,72 +26,87 @@ static bool is_bare(struct hr_span text)
     return text.bytes > 0;
 }
 
-/* Room for the closing quote is set aside before the opening one is written: a text that is cut is closed as well. */
-static void put_quoted(struct line *line, struct hr_span text)
+/* Returns the key with which to write the value. */
+static const char *begin_field(struct line *line, const char *key)
 {
-    if (line->is_cut || line->room - line->used < 2) {
-        line->is_cut = true;
+    if (line->format == HR_LOG_JSON) {
+        return key;
+    }
+    if (line->out.wanted > 0) {
+        hr_pack_byte(&line->out, ' ');
+    }
+    hr_pack_raw(&line->out, key, strlen(key));
+    hr_pack_byte(&line->out, '=');
+    line->json = (struct hr_json){.packer = &line->out};
+    return NULL;
+}
+
+static void put_text(struct line *line, const char *key, struct hr_span text, bool is_quoted)
+{
+    key = begin_field(line, key);
+    if (is_quoted) {
+        hr_json_text(&line->json, key, text);
+    } else {
+        hr_json_raw(&line->json, key, text);
+    }
+}
+
+/* Writes as many whole characters as fit, and the closing quote. Writes nothing if the value cannot even begin. */
+static void put_cut_text(struct line *line, const char *key, struct hr_span text, bool is_quoted)
+{
+    const struct line before = *line;
+    put_text(line, key, HR_SPAN(""), is_quoted);
+    const struct hr_packer empty = line->out;
+    *line = before;
+    if (!hr_packer_has_room(&empty, is_quoted ? 0 : 1)) {
         return;
     }
-    put(line, HR_SPAN("\""));
-    put_characters(line, text, 1);
-    put_tail(line, HR_SPAN("\""));
+    struct hr_span rest = text;
+    (void)hr_json_escape(&rest, empty.at + empty.wanted, empty.room - empty.wanted); /* only to measure */
+    put_text(line, key, (struct hr_span){text.at, text.bytes - rest.bytes}, is_quoted);
 }
 
-static void put_text(struct line *line, struct hr_span text)
+/* False: it did not fit, and was cut or left out. */
+static bool put_field(struct line *line, const struct hr_log_field *field)
 {
-    if (line->format == HR_LOG_JSON || !is_bare(text)) {
-        put_quoted(line, text);
-    } else {
-        put_characters(line, text, 0);
-    }
-}
-
-/* Fields. */
-
-static void put_key(struct line *line, const char *key)
-{
-    bool is_json = line->format == HR_LOG_JSON;
-    if (line->used > 0) {
-        put(line, is_json ? HR_SPAN(",\"") : HR_SPAN(" "));
-    } else {
-        put(line, is_json ? HR_SPAN("{\"") : HR_SPAN(""));
-    }
-    put(line, hr_span_of(key));
-    put(line, is_json ? HR_SPAN("\":") : HR_SPAN("="));
-}
-
-static void put_value(struct line *line, const struct hr_log_field *field)
-{
+    const struct line before = *line;
+    const bool is_quoted = field->kind == HR_LOG_TEXT && (line->format == HR_LOG_JSON || !is_bare(field->value.text));
     switch (field->kind) {
     case HR_LOG_TEXT:
-        put_text(line, field->value.text);
-        return;
+        put_text(line, field->key, field->value.text, is_quoted);
+        break;
     case HR_LOG_INT:
-        put_format(line, "%" PRId64, field->value.number);
-        return;
+        hr_json_signed(&line->json, begin_field(line, field->key), field->value.number);
+        break;
     case HR_LOG_UINT:
-        put_format(line, "%" PRIu64, field->value.count);
-        return;
+        hr_json_whole(&line->json, begin_field(line, field->key), field->value.count);
+        break;
     }
+    if (hr_packer_fits(&line->out)) {
+        return true;
+    }
+    *line = before;
+    if (field->kind == HR_LOG_TEXT) {
+        put_cut_text(line, field->key, field->value.text, is_quoted);
+    }
+    return false;
 }
 
-/* A field whose value could not even begin leaves no trace. */
-static void put_field(struct line *line, const struct hr_log_field *field)
+static bool put_fields(struct line *line, const struct hr_log_field *fields, size_t count)
 {
-    size_t before = line->used;
-    put_key(line, field->key);
-    size_t begin = line->used;
-    put_value(line, field);
-    if (line->is_cut && line->used == begin) {
-        line->used = before;
+    bool is_whole = true;
+    for (size_t i = 0; i < count && is_whole; i++) {
+        is_whole = put_field(line, &fields[i]);
     }
+    return is_whole;
 }
 
 size_t hr_log_line(const struct hr_log_event *event, enum hr_log_format format, char ret_line[HR_LOG_LINE_BYTES_MAX])
 {
     static const char *const levels[] = {"debug", "info", "warn", "error"};
-    struct line line = {.format = format, .room = HR_LOG_LINE_BYTES_MAX - TAIL_BYTES, .at = ret_line};
+    struct line line = {.format = format,
+                        .out = {.at = ret_line, .room = HR_LOG_LINE_BYTES_MAX - TAIL_BYTES},
+                        .json.packer = &line.out};
     char time[HR_INSTANT_TEXT_BYTES];
     hr_instant_text(event->at, time);
     const struct hr_log_field head[] = {
@@ -146,18 +114,20 @@ size_t hr_log_line(const struct hr_log_event *event, enum hr_log_format format, 
         hr_log_text("level", hr_span_of(levels[event->level])),
         hr_log_text("event", hr_span_of(event->name)),
     };
-    for (size_t i = 0; i < sizeof(head) / sizeof(head[0]); i++) {
-        put_field(&line, &head[i]);
+    if (format == HR_LOG_JSON) {
+        hr_json_begin_object(&line.json);
     }
-    for (size_t i = 0; i < event->field_count && !line.is_cut; i++) {
-        put_field(&line, &event->fields[i]);
+    const bool is_whole =
+        put_fields(&line, head, sizeof(head) / sizeof(head[0])) && put_fields(&line, event->fields, event->field_count);
+    line.out.room += TAIL_BYTES;
+    if (!is_whole) {
+        hr_json_bool(&line.json, begin_field(&line, "cut"), true);
     }
-    bool is_json = format == HR_LOG_JSON;
-    if (line.is_cut) {
-        put_tail(&line, is_json ? HR_SPAN(",\"cut\":true") : HR_SPAN(" cut=true"));
+    if (format == HR_LOG_JSON) {
+        hr_json_end_object(&line.json);
     }
-    put_tail(&line, is_json ? HR_SPAN("}\n") : HR_SPAN("\n"));
-    return line.used;
+    hr_json_end_line(&line.json);
+    return hr_packer_bytes(&line.out).bytes;
 }
 
 void hr_log_write(const struct hr_log *log, const struct hr_log_event *event)

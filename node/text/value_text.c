@@ -1,12 +1,11 @@
 #include "node/text/value_text.h"
 
-#include <inttypes.h>
 #include <math.h>
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/json_string.h"
 #include "base/utf8.h"
+#include "node/text/json_stream.h"
 #include "rpc/msgpack/pairs.h"
 #include "rpc/msgpack/unpack.h"
 
@@ -29,13 +28,8 @@ void hr_text_print(FILE *out, struct hr_span text)
 
 void hr_text_print_json(FILE *out, struct hr_span text)
 {
-    char piece[256];
-    (void)fputc('"', out);
-    while (text.bytes > 0) {
-        const size_t bytes = hr_json_escape(&text, piece, sizeof(piece));
-        (void)fwrite(piece, 1, bytes, out);
-    }
-    (void)fputc('"', out);
+    struct hr_json json = hr_json_stream(out);
+    hr_json_text(&json, NULL, text);
 }
 
 /* True if the text needs no quotes in YAML, even in flow style. Words that YAML reads as a boolean or null need
@@ -78,14 +72,11 @@ static double read_real(struct hr_span value)
     return real;
 }
 
-static void print_real(FILE *out, struct hr_span value)
+static void put_real(struct hr_json *json, const char *key, double real)
 {
-    double real = read_real(value);
-    if (isfinite(real)) {
-        (void)fprintf(out, "%.17g", real);
-    } else {
-        (void)fputs("null", out);
-    }
+    char digits[sizeof("-1.2345678901234567e-308")];
+    (void)snprintf(digits, sizeof(digits), "%.17g", real);
+    hr_json_raw(json, key, isfinite(real) ? hr_span_of(digits) : HR_SPAN("null"));
 }
 
 static struct hr_head head_of(struct hr_span value)
@@ -101,110 +92,96 @@ static struct hr_span text_of(struct hr_span value)
     return hr_unpack_text(&in, &text) == HR_OK ? text : HR_SPAN("");
 }
 
-/* All that is neither text nor a container. */
-static void print_scalar(FILE *out, struct hr_span value)
-{
-    struct hr_head head = head_of(value);
-    switch (head.kind) {
-    case HR_KIND_BOOL:
-        (void)fputs(head.number != 0 ? "true" : "false", out);
-        break;
-    case HR_KIND_WHOLE:
-        (void)fprintf(out, "%" PRIu64, head.number);
-        break;
-    case HR_KIND_NEGATIVE:
-        (void)fprintf(out, "%" PRId64, (int64_t)head.number);
-        break;
-    case HR_KIND_REAL:
-        print_real(out, value);
-        break;
-    case HR_KIND_NIL:
-    case HR_KIND_TEXT:
-    case HR_KIND_ARRAY:
-    case HR_KIND_MAP:
-    case HR_KIND_EXT:
-        (void)fputs("null", out);
-        break;
-    }
-}
-
-/* Containers on one line: JSON, and YAML's flow style, which differs in its quotes and spaces alone. */
+/* Values on one line: JSON, and YAML's flow style, which differs in its quotes and spaces alone. */
 
 struct line {
-    FILE *out;
+    struct hr_json *json;
     bool is_yaml;
 };
 
-static enum hr_err print_line(const struct line *line, struct hr_span value);
+static enum hr_err put_value(const struct line *line, const char *key, struct hr_span value);
 
-static void print_line_text(const struct line *line, struct hr_span text)
+static void put_text(const struct line *line, const char *key, struct hr_span text)
 {
     if (line->is_yaml && is_plain(text)) {
-        (void)fwrite(text.at, 1, text.bytes, line->out);
+        hr_json_raw(line->json, key, text);
     } else {
-        hr_text_print_json(line->out, text);
+        hr_json_text(line->json, key, text);
     }
 }
 
-static void print_comma(const struct line *line, bool is_first)
-{
-    if (!is_first) {
-        (void)fputs(line->is_yaml ? ", " : ",", line->out);
-    }
-}
-
-static enum hr_err print_line_array(const struct line *line, struct hr_span value)
+static enum hr_err put_array(const struct line *line, const char *key, struct hr_span value)
 {
     struct hr_unpacker in = {value};
     uint32_t count = 0;
     enum hr_err err = hr_unpack_array(&in, &count);
-    (void)fputc('[', line->out);
+    hr_json_begin_array_at(line->json, key);
     for (uint32_t i = 0; err == HR_OK && i < count; i++) {
         struct hr_span item;
         err = hr_unpack_skip(&in, &item);
-        print_comma(line, i == 0);
         if (err == HR_OK) {
-            err = print_line(line, item);
+            err = put_value(line, NULL, item);
         }
     }
-    (void)fputc(']', line->out);
+    hr_json_end_array(line->json);
     return err;
 }
 
-static enum hr_err print_line_map(const struct line *line, struct hr_span value)
+static enum hr_err put_map(const struct line *line, const char *key, struct hr_span value)
 {
     struct hr_pairs pairs;
     struct hr_pair pair;
-    bool is_first = true;
     enum hr_err err = hr_pairs_begin(&pairs, value);
-    (void)fputc('{', line->out);
+    hr_json_begin_object_at(line->json, key);
     while (err == HR_OK && (err = hr_pairs_next(&pairs, &pair)) == HR_OK) {
-        print_comma(line, is_first);
-        is_first = false;
-        print_line_text(line, pair.key);
-        (void)fputs(line->is_yaml ? ": " : ":", line->out);
-        err = print_line(line, pair.value);
+        if (line->is_yaml && is_plain(pair.key)) {
+            hr_json_bare_key(line->json, pair.key);
+        } else {
+            hr_json_key(line->json, pair.key);
+        }
+        err = put_value(line, NULL, pair.value);
     }
-    (void)fputc('}', line->out);
+    hr_json_end_object(line->json);
     return err == HR_E_NOT_FOUND ? HR_OK : err;
 }
 
-/* Goes no deeper than HR_NESTING_MAX: see check_value. */
-static enum hr_err print_line(const struct line *line, struct hr_span value) /* NOLINT(misc-no-recursion) */
+/* Goes no deeper than HR_NESTING_MAX: see check_value. NOLINTNEXTLINE(misc-no-recursion) */
+static enum hr_err put_value(const struct line *line, const char *key, struct hr_span value)
 {
-    enum hr_kind kind = head_of(value).kind;
-    if (kind == HR_KIND_ARRAY) {
-        return print_line_array(line, value);
-    }
-    if (kind == HR_KIND_MAP) {
-        return print_line_map(line, value);
-    }
-    if (kind == HR_KIND_TEXT) {
-        print_line_text(line, text_of(value));
-    } else {
-        print_scalar(line->out, value);
+    const struct hr_head head = head_of(value);
+    switch (head.kind) {
+    case HR_KIND_ARRAY:
+        return put_array(line, key, value);
+    case HR_KIND_MAP:
+        return put_map(line, key, value);
+    case HR_KIND_TEXT:
+        put_text(line, key, text_of(value));
+        break;
+    case HR_KIND_BOOL:
+        hr_json_bool(line->json, key, head.number != 0);
+        break;
+    case HR_KIND_WHOLE:
+        hr_json_whole(line->json, key, head.number);
+        break;
+    case HR_KIND_NEGATIVE:
+        hr_json_signed(line->json, key, (int64_t)head.number);
+        break;
+    case HR_KIND_REAL:
+        put_real(line->json, key, read_real(value));
+        break;
+    case HR_KIND_NIL:
+    case HR_KIND_EXT:
+        hr_json_null(line->json, key);
+        break;
     }
     return HR_OK;
+}
+
+static enum hr_err print_line(FILE *out, bool is_yaml, struct hr_span value)
+{
+    struct hr_json json = hr_json_stream(out);
+    json.is_spaced = is_yaml;
+    return put_value(&(struct line){&json, is_yaml}, NULL, value);
 }
 
 /* Checks that the value is complete, and nested no deeper than HR_NESTING_MAX. */
@@ -214,23 +191,30 @@ static enum hr_err check_value(struct hr_span value)
     return hr_unpack_skip(&in, &value);
 }
 
+enum hr_err hr_json_value(struct hr_json *json, const char *key, struct hr_span value)
+{
+    enum hr_err err = check_value(value);
+    if (err != HR_OK) {
+        hr_json_null(json, key);
+        return err;
+    }
+    return put_value(&(struct line){json, false}, key, value);
+}
+
 enum hr_err hr_value_print_json(FILE *out, struct hr_span value)
 {
-    const struct line line = {out, false};
     enum hr_err err = check_value(value);
-    return err == HR_OK ? print_line(&line, value) : err;
+    return err == HR_OK ? print_line(out, false, value) : err;
 }
 
 enum hr_err hr_value_print_flow(FILE *out, struct hr_span value)
 {
-    const struct line line = {out, true};
     enum hr_err err = check_value(value);
-    return err == HR_OK ? print_line(&line, value) : err;
+    return err == HR_OK ? print_line(out, true, value) : err;
 }
 
 enum hr_err hr_value_print_item(FILE *out, struct hr_span map)
 {
-    const struct line line = {out, true};
     struct hr_pairs pairs;
     struct hr_pair pair;
     bool is_first = true;
@@ -241,9 +225,10 @@ enum hr_err hr_value_print_item(FILE *out, struct hr_span map)
     while (err == HR_OK && (err = hr_pairs_next(&pairs, &pair)) == HR_OK) {
         (void)fprintf(out, "%*s", ITEM_INDENT, is_first ? "- " : "");
         is_first = false;
-        print_line_text(&line, pair.key);
+        struct hr_json json = hr_json_stream(out);
+        put_text(&(struct line){&json, true}, NULL, pair.key);
         (void)fputs(": ", out);
-        err = print_line(&line, pair.value);
+        err = print_line(out, true, pair.value);
         (void)fputc('\n', out);
     }
     return err == HR_E_NOT_FOUND ? HR_OK : err;

@@ -15,8 +15,13 @@
 #include "base/err.h"
 #include "base/span.h"
 
+struct hr_json;
+
 /* On one line. Numbers are integers or reals; bin is taken as text. An ext or a real that JSON lacks is null. */
 HR_MUST enum hr_err hr_value_print_json(FILE *out, struct hr_span value);
+
+/* The same as a writer's next value. It writes one whole value even after an error, so the writer can go on. */
+enum hr_err hr_json_value(struct hr_json *json, const char *key, struct hr_span value);
 
 /* The same in YAML's flow style: without quotes where none are needed. */
 HR_MUST enum hr_err hr_value_print_flow(FILE *out, struct hr_span value);
@@ -32,6 +37,6 @@ HR_MUST enum hr_err hr_value_print_except(FILE *out, struct hr_span map, const c
 
 /* A text alone. */
 void hr_text_print(FILE *out, struct hr_span text);
-void hr_text_print_json(FILE *out, struct hr_span text); /* with its quotes */
+void hr_text_print_json(FILE *out, struct hr_span text); /* as a JSON string, to quote it in YAML or for people */
 
 #endif

@@ -2,7 +2,6 @@
 
 #include "limiter/calendar/civil.h"
 #include "node/text/time_text.h"
-#include "rpc/msgpack/json_out.h"
 #include "rpc/msgpack/scalar.h"
 
 struct hr_span hr_http_status_text(unsigned status)
@@ -101,20 +100,20 @@ void hr_http_write_head(struct hr_packer *text, const struct hr_http_response *r
     }
 }
 
-void hr_http_begin_problem(struct hr_packer *text, unsigned status)
+void hr_http_begin_problem(struct hr_json *json, unsigned status)
 {
-    HR_HTTP_PUT(text, "{\"type\":\"about:blank\",\"title\":\"");
-    put(text, hr_http_status_text(status));
-    HR_HTTP_PUT(text, "\",\"status\":");
-    hr_http_put_number(text, status);
-    HR_HTTP_PUT(text, ",\"detail\":\"");
+    hr_json_begin_object(json);
+    hr_json_name(json, "type", HR_SPAN("about:blank"));
+    hr_json_name(json, "title", hr_http_status_text(status));
+    hr_json_whole(json, "status", status);
 }
 
 void hr_http_write_problem(struct hr_packer *text, unsigned status, const struct hr_fault *fault)
 {
-    hr_http_begin_problem(text, status);
-    hr_pack_json_characters(text, hr_fault_text(fault));
-    HR_HTTP_PUT(text, "\",\"code\":\"");
-    put(text, hr_code_name(fault->code));
-    HR_HTTP_PUT(text, "\"}\n");
+    struct hr_json json = {.packer = text};
+    hr_http_begin_problem(&json, status);
+    hr_json_text(&json, "detail", hr_fault_text(fault));
+    hr_json_name(&json, "code", hr_code_name(fault->code));
+    hr_json_end_object(&json);
+    hr_json_end_line(&json);
 }

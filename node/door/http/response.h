@@ -5,7 +5,7 @@
 
 #include "base/units.h"
 #include "rpc/api/fault.h"
-#include "rpc/msgpack/pack_msgpack.h"
+#include "rpc/msgpack/json_writer.h"
 
 #define HR_HTTP_STATUS_BYTES_MAX 384   /* what hr_http_write_head writes */
 #define HR_HTTP_PROBLEM_BYTES_MAX 2048 /* with a detail of HR_FAULT_BYTES_MAX, all escaped */
@@ -43,8 +43,8 @@ void hr_http_write_head(struct hr_packer *text, const struct hr_http_response *r
 
 void hr_http_put_number(struct hr_packer *text, uint64_t number);
 
-/* `{"type":...,"title":...,"status":...,"detail":"`: the rest of the detail and of the object come next. */
-void hr_http_begin_problem(struct hr_packer *text, unsigned status);
+/* Opens a problem's object, and writes its `type`, `title` and `status`. */
+void hr_http_begin_problem(struct hr_json *json, unsigned status);
 
 /* A whole problem, with the RPC's error code as `code`. */
 void hr_http_write_problem(struct hr_packer *text, unsigned status, const struct hr_fault *fault);

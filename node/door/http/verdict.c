@@ -2,7 +2,7 @@
 #include "node/door/common/common.h"
 #include "node/door/http/http.h"
 #include "rpc/api/hex.h"
-#include "rpc/msgpack/json_out.h"
+#include "rpc/msgpack/json_writer.h"
 
 /* The largest integer of a structured field (RFC 9651, 3.3.1). */
 #define FIELD_INTEGER_MAX UINT64_C(999999999999999)
@@ -222,29 +222,28 @@ void hr_http_write_refusal_headers(struct hr_packer *text, const struct hr_api_r
     HR_HTTP_PUT(text, "\r\n");
 }
 
+static void put_detail(struct hr_json *json, const struct hr_response_decision *decision)
+{
+    if (hr_span_equal(decision->reason, HR_SPAN(HR_FULL_REASON))) {
+        hr_json_name(json, "detail", HR_SPAN("the rate limiter has no room for this request"));
+    } else if (hr_span_equal(decision->reason, HR_SPAN(HR_OVERLOADED_REASON))) {
+        hr_json_name(json, "detail", HR_SPAN("the rate limiter is overloaded"));
+    } else {
+        const struct hr_span cause = is_by_rule(decision) ? HR_SPAN("denied by the rule ") : HR_SPAN("over the limit ");
+        hr_json_joined(json, "detail", (struct hr_span[]){cause, decision->decided_by}, 2);
+    }
+}
+
 void hr_http_write_denial(struct hr_packer *text, const struct hr_response_decision *decision, unsigned status)
 {
-    hr_http_begin_problem(text, status);
-    if (hr_span_equal(decision->reason, HR_SPAN(HR_FULL_REASON))) {
-        HR_HTTP_PUT(text, "the rate limiter has no room for this request");
-    } else if (hr_span_equal(decision->reason, HR_SPAN(HR_OVERLOADED_REASON))) {
-        HR_HTTP_PUT(text, "the rate limiter is overloaded");
-    } else {
-        hr_pack_json_characters(text,
-                                is_by_rule(decision) ? HR_SPAN("denied by the rule ") : HR_SPAN("over the limit "));
-        hr_pack_json_characters(text, decision->decided_by);
-    }
-    HR_HTTP_PUT(text, "\",\"decided_by\":\"");
-    hr_pack_json_characters(text, decision->decided_by);
+    struct hr_json json = {.packer = text};
+    hr_http_begin_problem(&json, status);
+    put_detail(&json, decision);
+    hr_json_text(&json, "decided_by", decision->decided_by);
     if (decision->reason.bytes > 0) {
-        HR_HTTP_PUT(text, "\",\"reason\":\"");
-        hr_pack_json_characters(text, decision->reason);
+        hr_json_text(&json, "reason", decision->reason);
     }
-    HR_HTTP_PUT(text, "\",\"retry_after_ms\":");
-    if (decision->retry_after_ms < 0) {
-        HR_HTTP_PUT(text, "-1");
-    } else {
-        hr_http_put_number(text, (uint64_t)decision->retry_after_ms);
-    }
-    HR_HTTP_PUT(text, "}\n");
+    hr_json_signed(&json, "retry_after_ms", decision->retry_after_ms < 0 ? -1 : decision->retry_after_ms);
+    hr_json_end_object(&json);
+    hr_json_end_line(&json);
 }
