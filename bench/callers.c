@@ -12,7 +12,6 @@
  * Prints an empty line after the warm-up, and a line of JSON at the end. Exit status: 0 done, 1 failed. */
 #include <arpa/inet.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -30,6 +29,7 @@
 #include "base/units.h"
 #include "bench/codec.h"
 #include "clients/c/headroom.h"
+#include "node/text/json_stream.h"
 
 #define CALLERS_MAX 256
 #define SERVERS_MAX 8
@@ -228,10 +228,18 @@ static void join_and_print(struct caller *callers, int64_t count, hr_ns begin)
             outcomes[outcome] += callers[i].outcomes[outcome];
         }
     }
-    (void)printf("{\"ns\": %" PRId64 ", \"answers\": %" PRIu64 ", \"denied\": %" PRIu64 ", \"degraded\": %" PRIu64
-                 ", \"errors\": %" PRIu64 ", \"p50_ns\": %" PRIu64 ", \"p99_ns\": %" PRIu64 "}\n",
-                 now_ns() - begin, latency.count, outcomes[DENIED], outcomes[DEGRADED], outcomes[FAILED],
-                 hr_histogram_quantile(&latency, 500), hr_histogram_quantile(&latency, 990));
+    struct hr_json json = hr_json_stream(stdout);
+    json.is_spaced = true;
+    hr_json_begin_object(&json);
+    hr_json_signed(&json, "ns", now_ns() - begin);
+    hr_json_whole(&json, "answers", latency.count);
+    hr_json_whole(&json, "denied", outcomes[DENIED]);
+    hr_json_whole(&json, "degraded", outcomes[DEGRADED]);
+    hr_json_whole(&json, "errors", outcomes[FAILED]);
+    hr_json_whole(&json, "p50_ns", hr_histogram_quantile(&latency, 500));
+    hr_json_whole(&json, "p99_ns", hr_histogram_quantile(&latency, 990));
+    hr_json_end_object(&json);
+    hr_json_end_line(&json);
 }
 
 int main(int argc, char **argv)

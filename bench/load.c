@@ -18,7 +18,6 @@
  *
  * Prints one line of JSON. Exit status: 0 done, 1 the server failed, 2 wrong usage. */
 #include <arpa/inet.h>
-#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,6 +26,7 @@
 #include "base/minmax.h"
 #include "bench/codec.h"
 #include "cli/load/loadgen_uv.h"
+#include "node/text/json_stream.h"
 
 #define INPUT_BYTES ((size_t)512 * 1024)
 #define REQUEST_BYTES_MAX ((size_t)64 * 1024)
@@ -211,34 +211,46 @@ static bool read_request(struct request *request, const char *path)
     return request->bytes > 0 && request->bytes < sizeof(request->at) && request->key_count > 0;
 }
 
-static void print_tally(const struct tally *tally)
+static void put_tally(struct hr_json *json, const struct tally *tally)
 {
     static const char *const names[CODEC_OUTCOME_COUNT] = {"admitted",        "denied",  "admitted_degraded",
                                                            "denied_degraded", "refused", "failed"};
-    (void)printf("{\"due\": %" PRIu64 ", \"sent\": %" PRIu64 ", \"exact\": %" PRIu64 ", \"exact_late\": %" PRIu64
-                 ", \"admitted_late\": %" PRIu64,
-                 tally->due, tally->sent, tally->exact, tally->exact_late, tally->admitted_late);
+    hr_json_begin_object(json);
+    hr_json_whole(json, "due", tally->due);
+    hr_json_whole(json, "sent", tally->sent);
+    hr_json_whole(json, "exact", tally->exact);
+    hr_json_whole(json, "exact_late", tally->exact_late);
+    hr_json_whole(json, "admitted_late", tally->admitted_late);
     for (int i = 0; i < CODEC_OUTCOME_COUNT; i++) {
-        (void)printf(", \"%s\": %" PRIu64, names[i], tally->in_time[i]);
+        hr_json_whole(json, names[i], tally->in_time[i]);
     }
-    (void)putchar('}');
+    hr_json_end_object(json);
 }
 
 static void print_result(const struct load *load, const struct hr_load_result *result)
 {
     uint64_t elapsed_ns = result->elapsed_ns, batch = load->groups[0].request.key_count;
     uint64_t checks = (result->latency.count - result->errors) * batch; /* an error decides nothing */
-    (void)printf("{\"checks\": %" PRIu64 ", \"per_second\": %.0f, \"errors\": %" PRIu64 ", \"unsent\": %" PRIu64
-                 ", \"latency_us\": {\"p50\": %" PRIu64 ", \"p99\": %" PRIu64 ", \"p99_9\": %" PRIu64
-                 ", \"max\": %" PRIu64 "}, \"groups\": [",
-                 checks, (double)checks * 1e9 / (double)(elapsed_ns > 0 ? elapsed_ns : 1), result->errors,
-                 result->unsent, hr_load_quantile_us(result, 500), hr_load_quantile_us(result, 990),
-                 hr_load_quantile_us(result, 999), hr_load_quantile_us(result, 1000));
+    struct hr_json json = hr_json_stream(stdout);
+    json.is_spaced = true;
+    hr_json_begin_object(&json);
+    hr_json_whole(&json, "checks", checks);
+    hr_json_real(&json, "per_second", (double)checks * 1e9 / (double)(elapsed_ns > 0 ? elapsed_ns : 1), 0);
+    hr_json_whole(&json, "errors", result->errors);
+    hr_json_whole(&json, "unsent", result->unsent);
+    hr_json_begin_object_at(&json, "latency_us");
+    hr_json_whole(&json, "p50", hr_load_quantile_us(result, 500));
+    hr_json_whole(&json, "p99", hr_load_quantile_us(result, 990));
+    hr_json_whole(&json, "p99_9", hr_load_quantile_us(result, 999));
+    hr_json_whole(&json, "max", hr_load_quantile_us(result, 1000));
+    hr_json_end_object(&json);
+    hr_json_begin_array_at(&json, "groups");
     for (uint32_t i = 0; load->timeout_ns > 0 && i < load->group_count; i++) {
-        (void)fputs(i > 0 ? ", " : "", stdout);
-        print_tally(&load->groups[i].tally);
+        put_tally(&json, &load->groups[i].tally);
     }
-    (void)puts("]}");
+    hr_json_end_array(&json);
+    hr_json_end_object(&json);
+    hr_json_end_line(&json);
 }
 
 static bool read_number(const char *text, uint64_t least, uint64_t most, uint64_t *ret_number)

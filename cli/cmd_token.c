@@ -3,6 +3,7 @@
 
 #include "cli/commands.h"
 #include "node/config/node/tokens_sodium.h"
+#include "node/text/json_stream.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom token new ROLE NAME [OPTION...]\n"
@@ -36,7 +37,12 @@ static int append_line(const char *path, const char *line)
 static void print(const struct hr_new_token *made, bool is_appended, bool is_json)
 {
     if (is_json) {
-        (void)printf("{\"token\":\"%s\",\"line\":\"%s\"}\n", made->token, made->line);
+        struct hr_json json = hr_json_stream(stdout);
+        hr_json_begin_object(&json);
+        hr_json_string(&json, "token", made->token);
+        hr_json_string(&json, "line", made->line);
+        hr_json_end_object(&json);
+        hr_json_end_line(&json);
     } else if (is_appended) {
         (void)puts(made->token);
     } else {

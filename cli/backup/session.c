@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/minmax.h"
+#include "node/text/json_stream.h"
 #include "rpc/msgpack/pairs.h"
 
 #define TIMEOUTS_OF_PATIENCE 6
@@ -148,14 +149,23 @@ void hr_backup_session_show(struct hr_backup_session *session, uint64_t percent,
 
 void hr_backup_print(const struct hr_ask *ask, const char *verb, const uint64_t *counts, uint64_t left_out)
 {
+    const uint64_t counters = counts[HR_BACKUP_COUNTERS] + counts[HR_BACKUP_STRICT];
     if (!ask->json) {
-        (void)printf("%s: ", verb);
+        (void)printf("%s: %" PRIu64 " counters, %" PRIu64 " leases, %" PRIu64 " limits put or deleted, %" PRIu64
+                     " list edits, %" PRIu64 " overrides set or ended, %" PRIu64 " gauges; %" PRIu64 " left out\n",
+                     verb, counters, counts[HR_BACKUP_LEASES], counts[HR_BACKUP_LIMITS], counts[HR_BACKUP_LIST_EDITS],
+                     counts[HR_BACKUP_OVERRIDES], counts[HR_BACKUP_GAUGES], left_out);
+        return;
     }
-    (void)printf(
-        ask->json ? "{\"counters\":%" PRIu64 ",\"leases\":%" PRIu64 ",\"limits\":%" PRIu64 ",\"list_edits\":%" PRIu64
-                    ",\"overrides\":%" PRIu64 ",\"gauges\":%" PRIu64 ",\"left_out\":%" PRIu64 "}\n"
-                  : "%" PRIu64 " counters, %" PRIu64 " leases, %" PRIu64 " limits put or deleted, %" PRIu64
-                    " list edits, %" PRIu64 " overrides set or ended, %" PRIu64 " gauges; %" PRIu64 " left out\n",
-        counts[HR_BACKUP_COUNTERS] + counts[HR_BACKUP_STRICT], counts[HR_BACKUP_LEASES], counts[HR_BACKUP_LIMITS],
-        counts[HR_BACKUP_LIST_EDITS], counts[HR_BACKUP_OVERRIDES], counts[HR_BACKUP_GAUGES], left_out);
+    struct hr_json json = hr_json_stream(stdout);
+    hr_json_begin_object(&json);
+    hr_json_whole(&json, "counters", counters);
+    hr_json_whole(&json, "leases", counts[HR_BACKUP_LEASES]);
+    hr_json_whole(&json, "limits", counts[HR_BACKUP_LIMITS]);
+    hr_json_whole(&json, "list_edits", counts[HR_BACKUP_LIST_EDITS]);
+    hr_json_whole(&json, "overrides", counts[HR_BACKUP_OVERRIDES]);
+    hr_json_whole(&json, "gauges", counts[HR_BACKUP_GAUGES]);
+    hr_json_whole(&json, "left_out", left_out);
+    hr_json_end_object(&json);
+    hr_json_end_line(&json);
 }

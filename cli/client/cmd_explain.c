@@ -6,6 +6,7 @@
 #include "cli/commands.h"
 #include "node/admin/explain/explain.h"
 #include "node/config/limits/limits_yaml.h"
+#include "node/text/json_stream.h"
 #include "node/text/value_text.h"
 #include "rpc/msgpack/pairs.h"
 
@@ -67,9 +68,10 @@ static struct hr_limits_file *parse_limits(const struct hr_client *client, struc
     if (out == NULL) {
         return NULL;
     }
-    (void)fputs("{\"limits\":", out);
-    enum hr_err err = hr_value_print_json(out, limits);
-    (void)fputs("}", out);
+    struct hr_json json = hr_json_stream(out);
+    hr_json_begin_object(&json);
+    enum hr_err err = hr_json_value(&json, "limits", limits);
+    hr_json_end_object(&json);
     if (fclose(out) == 0 && err == HR_OK) {
         file = hr_limits_file_parse((struct hr_span){text, bytes}, path, &problem);
     }

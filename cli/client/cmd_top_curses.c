@@ -9,6 +9,7 @@
 #include "cli/client/top.h"
 #include "cli/commands.h"
 #include "node/net/clock.h"
+#include "node/text/json_stream.h"
 #include "node/text/value_text.h"
 
 #define PERIOD_MS 1000
@@ -73,24 +74,29 @@ static int show_once(struct hr_client *client)
     return HR_EXIT_DONE;
 }
 
-static int print_answer_json(struct hr_client *client, const char *before, enum hr_method method)
+static int put_answer(struct hr_json *json, const char *key, struct hr_client *client, struct hr_span answer)
 {
-    struct hr_span answer;
-    int status = hr_ask_call(client, method, NULL, &answer);
-    if (status != HR_EXIT_DONE) {
-        return status;
-    }
-    (void)fputs(before, stdout);
-    return hr_value_print_json(stdout, answer) == HR_OK ? HR_EXIT_DONE : hr_ask_garbage(client);
+    return hr_json_value(json, key, answer) == HR_OK ? HR_EXIT_DONE : hr_ask_garbage(client);
 }
 
 static int show_json(struct hr_client *client)
 {
-    int status = print_answer_json(client, "{\"status\":", HR_METHOD_STATUS);
-    if (status == HR_EXIT_DONE) {
-        status = print_answer_json(client, ",\"hot_keys\":", HR_METHOD_HOT_KEYS);
-        (void)puts("}");
+    struct hr_span answer;
+    int status = hr_ask_call(client, HR_METHOD_STATUS, NULL, &answer);
+    if (status != HR_EXIT_DONE) {
+        return status;
     }
+    struct hr_json json = hr_json_stream(stdout);
+    hr_json_begin_object(&json);
+    status = put_answer(&json, "status", client, answer);
+    if (status == HR_EXIT_DONE) {
+        status = hr_ask_call(client, HR_METHOD_HOT_KEYS, NULL, &answer);
+    }
+    if (status == HR_EXIT_DONE) {
+        status = put_answer(&json, "hot_keys", client, answer);
+    }
+    hr_json_end_object(&json);
+    hr_json_end_line(&json);
     return status;
 }
 

@@ -4,6 +4,7 @@
 
 #include "cli/client/client.h"
 #include "cli/replay/replay.h"
+#include "node/text/json_stream.h"
 
 /* A node's workers wait while it stores a batch, so batches are small. */
 #define BATCH_MAX 50
@@ -70,6 +71,19 @@ static bool add_item(void *user, const struct hr_op *op, struct hr_problem *prob
     return (import->count < BATCH_MAX && import->items.wanted < BATCH_BYTES) || send_batch(import);
 }
 
+static void print_count(const struct hr_ask *ask, uint64_t count)
+{
+    if (!ask->json) {
+        (void)printf("overrides set: %" PRIu64 "\n", count);
+        return;
+    }
+    struct hr_json json = hr_json_stream(stdout);
+    hr_json_begin_object(&json);
+    hr_json_whole(&json, "count", count);
+    hr_json_end_object(&json);
+    hr_json_end_line(&json);
+}
+
 int hr_override_import(const struct hr_ask *ask, struct hr_client *client, const char *path)
 {
     static char memory[BATCH_BYTES + ITEM_BYTES_MAX];
@@ -83,7 +97,7 @@ int hr_override_import(const struct hr_ask *ask, struct hr_client *client, const
         (void)send_batch(&import);
     }
     if (import.status == HR_EXIT_DONE) {
-        (void)printf(ask->json ? "{\"count\":%" PRIu64 "}\n" : "overrides set: %" PRIu64 "\n", import.set_count);
+        print_count(ask, import.set_count);
     } else if (import.set_count > 0) {
         (void)fprintf(stderr, "headroom: note: the first %" PRIu64 " overrides are set; the import can be repeated\n",
                       import.set_count);

@@ -5,6 +5,7 @@
 
 #include "base/minmax.h"
 #include "cli/client/member_table.h"
+#include "node/text/json_stream.h"
 #include "node/text/value_text.h"
 #include "rpc/msgpack/pairs.h"
 #include "rpc/msgpack/reader.h"
@@ -123,24 +124,25 @@ static void print_rows(const struct reload *reloads, uint32_t count)
 
 static void print_json(const struct reload *reloads, uint32_t count, bool is_reloaded)
 {
-    (void)printf("{\"reloaded\":%s,\"nodes\":[", is_reloaded ? "true" : "false");
+    struct hr_json json = hr_json_stream(stdout);
+    hr_json_begin_object(&json);
+    hr_json_bool(&json, "reloaded", is_reloaded);
+    hr_json_begin_array_at(&json, "nodes");
     for (const struct reload *reload = reloads; reload < reloads + count; reload++) {
-        (void)fputs(reload == reloads ? "{\"node\":" : ",{\"node\":", stdout);
-        hr_text_print_json(stdout, reload->name);
-        (void)fputs(",\"region\":", stdout);
-        hr_text_print_json(stdout, reload->region);
-        (void)printf(",\"outcome\":\"%s\",", outcome_names[reload->outcome]);
+        hr_json_begin_object(&json);
+        hr_json_text(&json, "node", reload->name);
+        hr_json_text(&json, "region", reload->region);
+        hr_json_string(&json, "outcome", outcome_names[reload->outcome]);
         if (reload->result.bytes > 0) {
-            (void)fputs("\"result\":", stdout);
-            enum hr_err err = hr_value_print_json(stdout, reload->result);
-            (void)err; /* the client has checked that it is one whole value */
+            (void)hr_json_value(&json, "result", reload->result); /* the client has checked it */
         } else {
-            (void)fputs("\"error\":", stdout);
-            hr_text_print_json(stdout, hr_span_of(reload->client.problem.what));
+            hr_json_string(&json, "error", reload->client.problem.what);
         }
-        (void)putchar('}');
+        hr_json_end_object(&json);
     }
-    (void)puts("]}");
+    hr_json_end_array(&json);
+    hr_json_end_object(&json);
+    hr_json_end_line(&json);
 }
 
 /* --- the whole --- */

@@ -22,6 +22,7 @@
 #include "node/daemon/start/secret.h"
 #include "node/door/envoy/config/config.h"
 #include "node/text/file_bytes.h"
+#include "node/text/json_stream.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom config check [--json] FILE\n"
@@ -114,26 +115,25 @@ static struct hr_limits_file *read_limits(const char *path, const struct hr_node
     return fits ? file : NULL;
 }
 
-static void print_lists(const struct hr_limits_file *file, bool is_json)
+static uint32_t reported_list_count(const struct hr_limits_file *file)
 {
-    for (uint32_t i = 0; file->list_reports != NULL && i < file->policy->list_count; i++) {
+    return file->list_reports != NULL ? file->policy->list_count : 0;
+}
+
+static void print_lists(const struct hr_limits_file *file)
+{
+    for (uint32_t i = 0; i < reported_list_count(file); i++) {
         const struct hr_span name = file->policy->lists[i].name;
         uint32_t addresses = file->list_reports[i].addresses, texts = file->list_reports[i].texts;
-        if (is_json) {
-            (void)printf("%s{\"list\":\"%.*s\",\"addresses\":%" PRIu32 ",\"texts\":%" PRIu32 "}%s",
-                         i == 0 ? ",\"lists\":[" : ",", (int)name.bytes, name.at, addresses, texts,
-                         i + 1 == file->policy->list_count ? "]" : "");
-        } else {
-            (void)printf("  list %.*s: %" PRIu32 " address%s, %" PRIu32 " text%s\n", (int)name.bytes, name.at,
-                         addresses, addresses == 1 ? "" : "es", texts, texts == 1 ? "" : "s");
-        }
+        (void)printf("  list %.*s: %" PRIu32 " address%s, %" PRIu32 " text%s\n", (int)name.bytes, name.at, addresses,
+                     addresses == 1 ? "" : "es", texts, texts == 1 ? "" : "s");
     }
 }
 
 static void print_limits(const char *path, const struct hr_limits_file *file, uint32_t region_count)
 {
     (void)printf("%s: ok, %" PRIu32 " limit%s\n", path, file->limit_count, file->limit_count == 1 ? "" : "s");
-    print_lists(file, false);
+    print_lists(file);
     hr_limit_paths_print(file, region_count);
 }
 
@@ -144,13 +144,43 @@ static void print_notes(const struct hr_notes *notes)
     }
 }
 
-/* Names in a node file, and all that is in a note, need no escaping. */
-static void end_json(const struct hr_notes *notes)
+static struct hr_json begin_json(const char *kind)
 {
-    for (uint32_t i = 0; i < notes->count; i++) {
-        (void)printf("%s\"%s\"", i == 0 ? ",\"notes\":[" : ",", notes->texts[i]);
+    struct hr_json json = hr_json_stream(stdout);
+    hr_json_begin_object(&json);
+    hr_json_bool(&json, "ok", true);
+    hr_json_string(&json, "kind", kind);
+    return json;
+}
+
+static void put_limits(struct hr_json *json, const struct hr_limits_file *file, uint32_t region_count)
+{
+    hr_json_whole(json, "limits", file->limit_count);
+    if (reported_list_count(file) > 0) {
+        hr_json_begin_array_at(json, "lists");
+        for (uint32_t i = 0; i < reported_list_count(file); i++) {
+            hr_json_begin_object(json);
+            hr_json_text(json, "list", file->policy->lists[i].name);
+            hr_json_whole(json, "addresses", file->list_reports[i].addresses);
+            hr_json_whole(json, "texts", file->list_reports[i].texts);
+            hr_json_end_object(json);
+        }
+        hr_json_end_array(json);
     }
-    (void)puts(notes->count > 0 ? "]}" : "}");
+    hr_limit_paths_put_json(json, file, region_count);
+}
+
+static void end_json(struct hr_json *json, const struct hr_notes *notes)
+{
+    if (notes->count > 0) {
+        hr_json_begin_array_at(json, "notes");
+        for (uint32_t i = 0; i < notes->count; i++) {
+            hr_json_string(json, NULL, notes->texts[i]);
+        }
+        hr_json_end_array(json);
+    }
+    hr_json_end_object(json);
+    hr_json_end_line(json);
 }
 
 static int check_limits(const char *path, bool is_json)
@@ -162,10 +192,9 @@ static int check_limits(const char *path, bool is_json)
         return hr_cmd_fail(&problem);
     }
     if (is_json) {
-        (void)printf("{\"ok\":true,\"kind\":\"limits\",\"limits\":%" PRIu32, file->limit_count);
-        print_lists(file, true);
-        hr_limit_paths_print_json(file, 0);
-        end_json(&notes);
+        struct hr_json json = begin_json("limits");
+        put_limits(&json, file, 0);
+        end_json(&json, &notes);
     } else {
         print_limits(path, file, 0);
         print_notes(&notes);
@@ -195,7 +224,7 @@ static bool is_envoy_config(const char *path)
     return is_one;
 }
 
-/* A note goes into JSON as it is, and a file's name may be anything. */
+/* A note is printed as it is, and a file's name may be anything. */
 static void add_note(struct hr_notes *notes, struct hr_problem note)
 {
     for (char *at = note.where; *at != '\0'; at++) {
@@ -265,9 +294,10 @@ static int check_envoy(const char *path, bool is_json)
         return hr_cmd_fail(&problem);
     }
     if (is_json) {
-        (void)printf("{\"ok\":true,\"kind\":\"envoy\",\"domains\":%" PRIu32 ",\"limits\":%" PRIu32, counts.domains,
-                     counts.limits);
-        end_json(&notes);
+        struct hr_json json = begin_json("envoy");
+        hr_json_whole(&json, "domains", counts.domains);
+        hr_json_whole(&json, "limits", counts.limits);
+        end_json(&json, &notes);
     } else {
         print_envoy(&config, counts);
         print_notes(&notes);
@@ -279,13 +309,15 @@ static int check_envoy(const char *path, bool is_json)
 static void print_node_json(const struct hr_node_config *config, const struct hr_limits_file *limits,
                             const struct hr_notes *notes)
 {
-    (void)printf("{\"ok\":true,\"kind\":\"node\",\"node\":\"%s\",\"region\":\"%s\",\"limits\":%" PRIu32, config->name,
-                 config->region, limits == NULL ? 0 : limits->limit_count);
+    struct hr_json json = begin_json("node");
+    hr_json_string(&json, "node", config->name);
+    hr_json_string(&json, "region", config->region);
     if (limits != NULL) {
-        print_lists(limits, true);
-        hr_limit_paths_print_json(limits, config->region_count);
+        put_limits(&json, limits, config->region_count);
+    } else {
+        hr_json_whole(&json, "limits", 0);
     }
-    end_json(notes);
+    end_json(&json, notes);
 }
 
 static void print_node(const struct hr_node_config *config, const char *path, const struct hr_limits_file *limits,

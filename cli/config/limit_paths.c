@@ -1,6 +1,7 @@
 #include "cli/config/limit_paths.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/minmax.h"
@@ -9,6 +10,8 @@
 
 /* Only so many limits are tried as the tenant's, because each is compared with all others. */
 #define CANDIDATES_MAX 64U
+
+#define TIP_LIMITS_MIN 2U
 
 #define TEXT(span) (int)(span).bytes, (span).at
 
@@ -96,33 +99,42 @@ static struct group best_group(const struct hr_limits_file *file)
     return best;
 }
 
-/* It quotes only names, so it needs no escaping in JSON. */
-static void print_tip(const struct hr_limits_file *file, const char *before, const char *after)
+static void print_tip(FILE *out, const struct hr_limits_file *file, struct group group)
 {
-    const struct group group = best_group(file);
-    if (group.count < 2) {
-        return;
-    }
     const struct hr_span tenant = group.tenant->key[0];
-    (void)printf("%s", before);
     if (group.member.bytes > 0) {
-        (void)printf("if each %.*s belongs to one %.*s, ", TEXT(group.member), TEXT(tenant));
+        (void)fprintf(out, "if each %.*s belongs to one %.*s, ", TEXT(group.member), TEXT(tenant));
     }
     if (hr_placement_is_guarded(group.tenant)) {
-        (void)printf("set `shard_by: {attribute: %.*s, with: %.*s}`", TEXT(tenant), TEXT(group.tenant->name));
+        (void)fprintf(out, "set `shard_by: {attribute: %.*s, with: %.*s}`", TEXT(tenant), TEXT(group.tenant->name));
     } else {
-        (void)printf("set `shard_by: %.*s`", TEXT(tenant));
+        (void)fprintf(out, "set `shard_by: %.*s`", TEXT(tenant));
     }
     uint32_t named = 0;
     for (const struct hr_limit *limit = file->limits; limit < file->limits + file->limit_count; limit++) {
         if (is_in_group(limit, &group)) {
             named++;
-            (void)printf("%s%.*s", named == 1 ? " on " : named < group.count ? ", " : " and ", TEXT(limit->name));
+            (void)fprintf(out, "%s%.*s", named == 1 ? " on " : named < group.count ? ", " : " and ", TEXT(limit->name));
         }
     }
-    (void)printf(": a check then needs one node for them, not several. Counters that move start afresh, and their "
-                 "run-time overrides must be set again%s",
-                 after);
+    (void)fprintf(out,
+                  ": a check then needs one node for them, not several. Counters that move start afresh, and their "
+                  "run-time overrides must be set again");
+}
+
+static void put_tip(struct hr_json *json, const struct hr_limits_file *file, struct group group)
+{
+    char *tip = NULL;
+    size_t bytes = 0;
+    FILE *out = open_memstream(&tip, &bytes);
+    if (out == NULL) {
+        return;
+    }
+    print_tip(out, file, group);
+    if (fclose(out) == 0) {
+        hr_json_text(json, "tip", (struct hr_span){tip, bytes});
+    }
+    free(tip);
 }
 
 /* --- the limits --- */
@@ -150,17 +162,42 @@ void hr_limit_paths_print(const struct hr_limits_file *file, uint32_t region_cou
         (void)(cold == NULL ? puts("all nodes can share a busy key")
                             : printf("one node decides a busy key (%s)\n", cold));
     }
-    print_tip(file, "tip: ", "\n");
+    const struct group group = best_group(file);
+    if (group.count >= TIP_LIMITS_MIN) {
+        (void)fputs("tip: ", stdout);
+        print_tip(stdout, file, group);
+        (void)putchar('\n');
+    }
 }
 
-void hr_limit_paths_print_json(const struct hr_limits_file *file, uint32_t region_count)
+static void put_path(struct hr_json *json, const struct hr_limit *limit, uint32_t region_count)
 {
-    for (const struct hr_limit *limit = file->limits; limit < file->limits + file->limit_count; limit++) {
-        const char *slow = hr_limit_why_not_fast(limit), *cold = why_not_hot(limit, region_count);
-        (void)printf("%s{\"limit\":\"%.*s\",", limit == file->limits ? ",\"paths\":[" : ",", TEXT(limit->name));
-        (void)(slow == NULL ? printf("\"fast\":true,") : printf("\"fast\":false,\"why_not_fast\":\"%s\",", slow));
-        (void)(cold == NULL ? printf("\"hot\":true}") : printf("\"hot\":false,\"why_not_hot\":\"%s\"}", cold));
+    const char *slow = hr_limit_why_not_fast(limit), *cold = why_not_hot(limit, region_count);
+    hr_json_begin_object(json);
+    hr_json_text(json, "limit", limit->name);
+    hr_json_bool(json, "fast", slow == NULL);
+    if (slow != NULL) {
+        hr_json_string(json, "why_not_fast", slow);
     }
-    (void)printf("%s", file->limit_count > 0 ? "]" : "");
-    print_tip(file, ",\"tip\":\"", "\"");
+    hr_json_bool(json, "hot", cold == NULL);
+    if (cold != NULL) {
+        hr_json_string(json, "why_not_hot", cold);
+    }
+    hr_json_end_object(json);
+}
+
+void hr_limit_paths_put_json(struct hr_json *json, const struct hr_limits_file *file, uint32_t region_count)
+{
+    if (file->limit_count == 0) {
+        return;
+    }
+    hr_json_begin_array_at(json, "paths");
+    for (uint32_t i = 0; i < file->limit_count; i++) {
+        put_path(json, &file->limits[i], region_count);
+    }
+    hr_json_end_array(json);
+    const struct group group = best_group(file);
+    if (group.count >= TIP_LIMITS_MIN) {
+        put_tip(json, file, group);
+    }
 }

@@ -7,6 +7,7 @@
 #include "cli/client/client.h"
 #include "cli/commands.h"
 #include "cli/load/loadgen_uv.h"
+#include "node/text/json_stream.h"
 #include "rpc/api/message.h"
 #include "rpc/api/response.h"
 
@@ -134,15 +135,26 @@ static void print_result(const struct hr_load_result *result, uint32_t node_coun
 
 static void print_result_json(const struct hr_load_result *result)
 {
-    (void)printf("{\"requests\":%" PRIu64 ",\"seconds\":%.6f,\"requests_per_second\":%" PRIu64 ",\"allowed\":%" PRIu64
-                 ",\"denied\":%" PRIu64 ",\"errors\":%" PRIu64 ",\"unsent\":%" PRIu64 ",\"elsewhere\":%" PRIu64 ",",
-                 result->latency.count, (double)result->elapsed_ns / 1e9, hr_load_per_second(result), result->allowed,
-                 result->denied, result->errors, result->unsent, result->elsewhere);
-    (void)printf("\"degraded\":%" PRIu64 ",", result->degraded);
-    (void)printf("\"latency_us\":{\"p50\":%" PRIu64 ",\"p90\":%" PRIu64 ",\"p99\":%" PRIu64 ",\"p99_9\":%" PRIu64
-                 ",\"max\":%" PRIu64 "}}\n",
-                 hr_load_quantile_us(result, 500), hr_load_quantile_us(result, 900), hr_load_quantile_us(result, 990),
-                 hr_load_quantile_us(result, 999), hr_load_quantile_us(result, 1000));
+    struct hr_json json = hr_json_stream(stdout);
+    hr_json_begin_object(&json);
+    hr_json_whole(&json, "requests", result->latency.count);
+    hr_json_real(&json, "seconds", (double)result->elapsed_ns / 1e9, 6);
+    hr_json_whole(&json, "requests_per_second", hr_load_per_second(result));
+    hr_json_whole(&json, "allowed", result->allowed);
+    hr_json_whole(&json, "denied", result->denied);
+    hr_json_whole(&json, "errors", result->errors);
+    hr_json_whole(&json, "unsent", result->unsent);
+    hr_json_whole(&json, "elsewhere", result->elsewhere);
+    hr_json_whole(&json, "degraded", result->degraded);
+    hr_json_begin_object_at(&json, "latency_us");
+    hr_json_whole(&json, "p50", hr_load_quantile_us(result, 500));
+    hr_json_whole(&json, "p90", hr_load_quantile_us(result, 900));
+    hr_json_whole(&json, "p99", hr_load_quantile_us(result, 990));
+    hr_json_whole(&json, "p99_9", hr_load_quantile_us(result, 999));
+    hr_json_whole(&json, "max", hr_load_quantile_us(result, 1000));
+    hr_json_end_object(&json);
+    hr_json_end_object(&json);
+    hr_json_end_line(&json);
 }
 
 static struct hr_load_plan plan_of(const struct options *options)

@@ -12,7 +12,7 @@
 #include "cli/local/local_plan.h"
 #include "cli/local/local_run.h"
 #include "limiter/policy/amount_text.h"
-#include "node/text/value_text.h"
+#include "node/text/json_stream.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom local [--regions NAMES] [--nodes N] [OPTION...]\n"
@@ -57,19 +57,29 @@ static void addresses_of(const struct hr_local_node *node, struct texts *ret_tex
 
 static void print_json(const struct hr_local *local)
 {
-    (void)fputs("{\"data\":", stdout);
-    hr_text_print_json(stdout, hr_span_of(local->folder));
-    (void)fputs(",\"nodes\":[", stdout);
+    struct hr_json json = hr_json_stream(stdout);
+    hr_json_begin_object(&json);
+    hr_json_string(&json, "data", local->folder);
+    hr_json_begin_array_at(&json, "nodes");
     for (uint32_t i = 0; i < local->plan.node_count; i++) {
         const struct hr_local_node *node = &local->plan.nodes[i];
         struct texts texts;
         addresses_of(node, &texts);
-        (void)printf("%s{\"name\":\"%s\",\"region\":\"%s\",\"rpc\":\"%s\",\"http\":\"%s\",\"gossip\":\"tcp://%s\","
-                     "\"api\":\"%s\",\"grpc\":\"%s\",\"redis\":\"%s\",\"pid\":%" PRIdMAX "}",
-                     i == 0 ? "" : ",", node->name, local->plan.regions[node->region], texts.rpc, texts.http,
-                     texts.gossip, texts.api, texts.grpc, texts.redis, (intmax_t)local->nodes[i].pid);
+        hr_json_begin_object(&json);
+        hr_json_string(&json, "name", node->name);
+        hr_json_string(&json, "region", local->plan.regions[node->region]);
+        hr_json_string(&json, "rpc", texts.rpc);
+        hr_json_string(&json, "http", texts.http);
+        hr_json_joined(&json, "gossip", (struct hr_span[]){HR_SPAN("tcp://"), hr_span_of(texts.gossip)}, 2);
+        hr_json_string(&json, "api", texts.api);
+        hr_json_string(&json, "grpc", texts.grpc);
+        hr_json_string(&json, "redis", texts.redis);
+        hr_json_signed(&json, "pid", local->nodes[i].pid);
+        hr_json_end_object(&json);
     }
-    (void)puts("]}");
+    hr_json_end_array(&json);
+    hr_json_end_object(&json);
+    hr_json_end_line(&json);
     (void)fflush(stdout); /* whether it could be written, main asks at the end */
 }
 

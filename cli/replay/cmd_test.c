@@ -5,6 +5,7 @@
 #include "cli/commands.h"
 #include "cli/replay/cases_yaml.h"
 #include "cli/replay/replay.h"
+#include "node/text/json_stream.h"
 #include "node/text/value_text.h"
 
 static const struct hr_help help = {
@@ -27,11 +28,9 @@ static const struct hr_help help = {
 /* Room for the counters of one test, which a person wrote. */
 #define COUNTERS_MAX (1024 * 1024)
 
-/* A value as text: a limit's name is the longest, with its quotes. */
-#define VALUE_TEXT_BYTES (HR_LIMIT_NAME_BYTES_MAX + 3)
-
 struct run {
-    bool json;
+    bool is_json;
+    struct hr_json json;
     uint32_t tests, failed, differences;
     /* where it is */
     const char *path;
@@ -44,28 +43,58 @@ struct run {
 
 /* Values as text */
 
-static void value_text(const struct run *run, enum hr_want_field field, int64_t value, char ret_text[VALUE_TEXT_BYTES])
+struct value {
+    char text[HR_LIMIT_NAME_BYTES_MAX + 1]; /* a limit's name is the longest */
+    bool is_string;                         /* in JSON */
+};
+
+static struct value literal_of(const char *text)
 {
-    const char *quote = run->json ? "\"" : "";
+    struct value value = {.is_string = false};
+    (void)snprintf(value.text, sizeof(value.text), "%s", text);
+    return value;
+}
+
+static struct value string_of(struct hr_span text)
+{
+    struct value value = {.is_string = true};
+    (void)snprintf(value.text, sizeof(value.text), "%.*s", (int)text.bytes, text.at);
+    return value;
+}
+
+static struct value value_of(const struct run *run, enum hr_want_field field, int64_t number)
+{
     enum hr_want_kind kind = hr_want_field_kind(field);
     if (kind == HR_WANT_BOOL) {
-        (void)snprintf(ret_text, VALUE_TEXT_BYTES, "%s", value != 0 ? "true" : "false");
-    } else if (kind == HR_WANT_ACTION) {
-        (void)snprintf(ret_text, VALUE_TEXT_BYTES, "%s%s%s", quote, hr_action_name((enum hr_action)value), quote);
-    } else if (kind == HR_WANT_MODE) {
-        (void)snprintf(ret_text, VALUE_TEXT_BYTES, "%s%s%s", quote, hr_mode_name((enum hr_mode)value), quote);
-    } else if ((kind == HR_WANT_NAME && value == HR_WANT_NO_LIMIT) ||
-               (kind == HR_WANT_REASON && value == HR_REASON_NONE)) {
-        (void)snprintf(ret_text, VALUE_TEXT_BYTES, "null");
-    } else if (kind == HR_WANT_REASON) {
-        (void)snprintf(ret_text, VALUE_TEXT_BYTES, "%s%s%s", quote, hr_reason_name((enum hr_reason)value), quote);
-    } else if (kind == HR_WANT_NAME) {
-        struct hr_span name = hr_want_name_at(run->cases->limits, value);
-        (void)snprintf(ret_text, VALUE_TEXT_BYTES, "%s%.*s%s", quote, (int)name.bytes, name.at, quote);
-    } else if (kind == HR_WANT_WAIT && value == HR_NEVER_MS && !run->json) {
-        (void)snprintf(ret_text, VALUE_TEXT_BYTES, "never");
+        return literal_of(number != 0 ? "true" : "false");
+    }
+    if (kind == HR_WANT_ACTION) {
+        return string_of(hr_span_of(hr_action_name((enum hr_action)number)));
+    }
+    if (kind == HR_WANT_MODE) {
+        return string_of(hr_span_of(hr_mode_name((enum hr_mode)number)));
+    }
+    if (kind == HR_WANT_REASON) {
+        return number == HR_REASON_NONE ? literal_of("null")
+                                        : string_of(hr_span_of(hr_reason_name((enum hr_reason)number)));
+    }
+    if (kind == HR_WANT_NAME) {
+        return number == HR_WANT_NO_LIMIT ? literal_of("null") : string_of(hr_want_name_at(run->cases->limits, number));
+    }
+    if (kind == HR_WANT_WAIT && number == HR_NEVER_MS && !run->is_json) {
+        return literal_of("never");
+    }
+    struct value value = {.is_string = false};
+    (void)snprintf(value.text, sizeof(value.text), "%" PRId64, number);
+    return value;
+}
+
+static void put_value(struct hr_json *json, const char *key, const struct value *value)
+{
+    if (value->is_string) {
+        hr_json_string(json, key, value->text);
     } else {
-        (void)snprintf(ret_text, VALUE_TEXT_BYTES, "%" PRId64, value);
+        hr_json_raw(json, key, hr_span_of(value->text));
     }
 }
 
@@ -83,41 +112,41 @@ static void print_difference(const struct run *run, const struct hr_want *want, 
     (void)printf("%s: wanted %s, got %s\n", hr_want_field_name(&run->test->steps[run->step], want->field), wanted, got);
 }
 
-static void print_difference_json(const struct run *run, const struct hr_want *want, const char *wanted,
-                                  const char *got)
+static void put_difference(struct run *run, const struct hr_want *want, const struct value *wanted,
+                           const struct value *got)
 {
-    (void)fputs(run->differences > 0 ? ",{\"file\":" : "{\"file\":", stdout);
-    hr_text_print_json(stdout, hr_span_of(run->path));
-    (void)printf(",\"line\":%" PRIu32 ",\"test\":", want->line);
-    hr_text_print_json(stdout, run->test->name);
-    (void)printf(",\"step\":%" PRIu32 ",\"limit\":", run->step + 1);
+    struct hr_json *json = &run->json;
+    hr_json_begin_object(json);
+    hr_json_string(json, "file", run->path);
+    hr_json_whole(json, "line", want->line);
+    hr_json_text(json, "test", run->test->name);
+    hr_json_whole(json, "step", run->step + 1);
     if (want->limit != NULL) {
-        hr_text_print_json(stdout, want->limit->name);
+        hr_json_text(json, "limit", want->limit->name);
     } else {
-        (void)fputs("null", stdout);
+        hr_json_null(json, "limit");
     }
-    (void)printf(",\"field\":\"%s\",\"wanted\":%s,\"got\":%s}",
-                 hr_want_field_name(&run->test->steps[run->step], want->field), wanted, got);
+    hr_json_string(json, "field", hr_want_field_name(&run->test->steps[run->step], want->field));
+    put_value(json, "wanted", wanted);
+    put_value(json, "got", got);
+    hr_json_end_object(json);
 }
 
-static void differ(struct run *run, const struct hr_want *want, const char *got)
+static void differ(struct run *run, const struct hr_want *want, struct value got)
 {
-    char wanted[VALUE_TEXT_BYTES];
-    value_text(run, want->field, want->value, wanted);
-    if (run->json) {
-        print_difference_json(run, want, wanted, got);
+    const struct value wanted = value_of(run, want->field, want->value);
+    if (run->is_json) {
+        put_difference(run, want, &wanted, &got);
     } else {
-        print_difference(run, want, wanted, got);
+        print_difference(run, want, wanted.text, got.text);
     }
     run->differences++;
 }
 
 static void compare(struct run *run, const struct hr_want *want, int64_t got)
 {
-    char text[VALUE_TEXT_BYTES];
     if (got != want->value) {
-        value_text(run, want->field, got, text);
-        differ(run, want, text);
+        differ(run, want, value_of(run, want->field, got));
     }
 }
 
@@ -196,9 +225,9 @@ static void compare_row(struct run *run, const struct hr_want *want, const struc
     if (want->field == HR_WANT_ROW_TOUCHED) {
         compare(run, want, row != NULL);
     } else if (row == NULL) {
-        differ(run, want, run->json ? "null" : "nothing: the request did not touch it");
+        differ(run, want, literal_of(run->is_json ? "null" : "nothing: the request did not touch it"));
     } else if (want->field == HR_WANT_ROW_PREVIOUS && !row->limit->keep_previous) {
-        differ(run, want, run->json ? "null" : "nothing: the limit has no keep_previous");
+        differ(run, want, literal_of(run->is_json ? "null" : "nothing: the limit has no keep_previous"));
     } else {
         compare(run, want, row_value(row, want->field));
     }
@@ -308,27 +337,32 @@ static bool load_files(struct run *run, struct hr_cases **files, char *const *pa
 }
 
 /* Behind the differences. error: what stopped the run, or NULL. */
-static void print_counts(const struct run *run, const struct hr_problem *error)
+static void print_counts(struct run *run, const struct hr_problem *error)
 {
     uint32_t passed = run->tests - run->failed;
-    if (!run->json) {
+    if (!run->is_json) {
         (void)printf("%" PRIu32 " tests, %" PRIu32 " passed, %" PRIu32 " failed\n", run->tests, passed, run->failed);
         return;
     }
-    (void)printf("],\"tests\":%" PRIu32 ",\"passed\":%" PRIu32 ",\"failed\":%" PRIu32, run->tests, passed, run->failed);
+    struct hr_json *json = &run->json;
+    hr_json_end_array(json);
+    hr_json_whole(json, "tests", run->tests);
+    hr_json_whole(json, "passed", passed);
+    hr_json_whole(json, "failed", run->failed);
     if (error != NULL) {
-        (void)fputs(",\"error\":", stdout);
-        hr_text_print_json(stdout, hr_span_of(error->what));
-        (void)fputs(",\"where\":", stdout);
-        hr_text_print_json(stdout, hr_span_of(error->where));
+        hr_json_string(json, "error", error->what);
+        hr_json_string(json, "where", error->where);
     }
-    (void)puts("}");
+    hr_json_end_object(json);
+    hr_json_end_line(json);
 }
 
 static int run_and_report(struct run *run, struct hr_cases *const *files, char *const *paths, uint32_t count)
 {
-    if (run->json) {
-        (void)fputs("{\"differences\":[", stdout);
+    if (run->is_json) {
+        run->json = hr_json_stream(stdout);
+        hr_json_begin_object(&run->json);
+        hr_json_begin_array_at(&run->json, "differences");
     }
     if (!run_files(run, files, paths, count)) {
         print_counts(run, &run->problem);
@@ -359,7 +393,7 @@ int hr_cmd_test(int argc, char **argv)
 {
     struct run run = {0};
     const struct hr_option options[] = {
-        {"json", NULL, "print the differences and the counts as JSON", .flag = &run.json},
+        {"json", NULL, "print the differences and the counts as JSON", .flag = &run.is_json},
         {0},
     };
     const struct hr_operands operands = hr_options_parse(argc, argv, &help, options, NULL);

@@ -5,6 +5,7 @@
 
 #include "base/minmax.h"
 #include "cli/replay/replay.h"
+#include "node/text/json_stream.h"
 #include "node/text/value_text.h"
 
 /* The new denials of one key by one limit or rule. */
@@ -223,30 +224,36 @@ void hr_diff_print(struct hr_diff *diff, FILE *out)
         diff->requests, diff->newly_denied, diff->newly_allowed, diff->still_denied);
 }
 
-static void print_row_json(const struct record *record, FILE *out)
+static void put_row(struct hr_json *json, const struct record *record)
 {
-    (void)fprintf(out, "{\"%s\":", record->is_rule ? "rule" : "limit");
-    hr_text_print_json(out, record->name);
-    (void)fputs(",\"key\":{", out);
+    hr_json_begin_object(json);
+    hr_json_text(json, record->is_rule ? "rule" : "limit", record->name);
+    hr_json_begin_object_at(json, "key");
     for (uint32_t i = 0; i < record->key_count; i++) {
-        (void)fputs(i > 0 ? "," : "", out);
-        hr_text_print_json(out, record->key[i].name);
-        (void)fputc(':', out);
-        hr_text_print_json(out, record->key[i].value);
+        hr_json_key(json, record->key[i].name);
+        hr_json_text(json, NULL, record->key[i].value);
     }
-    (void)fprintf(out, "},\"denied\":%" PRIu64 ",\"first_line\":%" PRIu64 "}", record->denied, record->first_line);
+    hr_json_end_object(json);
+    hr_json_whole(json, "denied", record->denied);
+    hr_json_whole(json, "first_line", record->first_line);
+    hr_json_end_object(json);
 }
 
 void hr_diff_print_json(struct hr_diff *diff, FILE *out)
 {
     sort_rows(diff);
-    (void)fprintf(out,
-                  "{\"requests\":%" PRIu64 ",\"newly_denied\":%" PRIu64 ",\"newly_allowed\":%" PRIu64
-                  ",\"denied_by_both\":%" PRIu64 ",\"unlisted\":%" PRIu64 ",\"keys\":[",
-                  diff->requests, diff->newly_denied, diff->newly_allowed, diff->still_denied, diff->unlisted);
+    struct hr_json json = hr_json_stream(out);
+    hr_json_begin_object(&json);
+    hr_json_whole(&json, "requests", diff->requests);
+    hr_json_whole(&json, "newly_denied", diff->newly_denied);
+    hr_json_whole(&json, "newly_allowed", diff->newly_allowed);
+    hr_json_whole(&json, "denied_by_both", diff->still_denied);
+    hr_json_whole(&json, "unlisted", diff->unlisted);
+    hr_json_begin_array_at(&json, "keys");
     for (uint32_t i = 0; i < diff->count; i++) {
-        (void)fputs(i > 0 ? "," : "", out);
-        print_row_json(diff->records[i], out);
+        put_row(&json, diff->records[i]);
     }
-    (void)fputs("]}\n", out);
+    hr_json_end_array(&json);
+    hr_json_end_object(&json);
+    hr_json_end_line(&json);
 }

@@ -3,6 +3,7 @@
 
 #include "base/minmax.h"
 #include "cli/replay/replay.h"
+#include "node/text/json_stream.h"
 #include "node/text/time_text.h"
 
 struct tally {
@@ -129,35 +130,45 @@ void hr_summary_print(const struct hr_summary *summary, FILE *out)
     }
 }
 
-static void print_tally_json(FILE *out, const struct tally *tally)
+/* Writes the rest of an open object. */
+static void end_with_tally(struct hr_json *json, const struct tally *tally)
 {
-    (void)fprintf(out,
-                  "\"asked\":%" PRIu64 ",\"admitted\":%" PRIu64 ",\"denied\":%" PRIu64 ",\"worst_retry_ms\":%" PRId64,
-                  tally->asked, tally->admitted, tally->denied, tally->worst_retry_ms);
+    hr_json_whole(json, "asked", tally->asked);
+    hr_json_whole(json, "admitted", tally->admitted);
+    hr_json_whole(json, "denied", tally->denied);
+    hr_json_signed(json, "worst_retry_ms", tally->worst_retry_ms);
+    hr_json_end_object(json);
 }
 
 void hr_summary_print_json(const struct hr_summary *summary, FILE *out)
 {
     const struct hr_limits_file *limits = summary->limits;
-    (void)fputs("{\"limits\":[", out);
+    struct hr_json json = hr_json_stream(out);
+    hr_json_begin_object(&json);
+    hr_json_begin_array_at(&json, "limits");
     for (uint32_t i = 0; i < limits->limit_count; i++) {
-        const struct hr_limit *limit = &limits->limits[i];
-        (void)fprintf(out, "%s{\"name\":\"%.*s\",\"mode\":\"%s\",", i > 0 ? "," : "", (int)limit->name.bytes,
-                      limit->name.at, hr_mode_name(limit->mode));
-        print_tally_json(out, &summary->rows[i]);
-        (void)fputs("}", out);
+        hr_json_begin_object(&json);
+        hr_json_text(&json, "name", limits->limits[i].name);
+        hr_json_string(&json, "mode", hr_mode_name(limits->limits[i].mode));
+        end_with_tally(&json, &summary->rows[i]);
     }
-    for (uint32_t i = 0; i < summary->rule_count; i++) {
-        struct hr_span name = limits->policy->rules[i].name;
-        (void)fprintf(out, "%s{\"name\":\"%.*s\",", i > 0 ? "," : "],\"rules\":[", (int)name.bytes, name.at);
-        print_tally_json(out, &summary->rows[limits->limit_count + i]);
-        (void)fputs("}", out);
+    hr_json_end_array(&json);
+    if (summary->rule_count > 0) {
+        hr_json_begin_array_at(&json, "rules");
+        for (uint32_t i = 0; i < summary->rule_count; i++) {
+            hr_json_begin_object(&json);
+            hr_json_text(&json, "name", limits->policy->rules[i].name);
+            end_with_tally(&json, &summary->rows[limits->limit_count + i]);
+        }
+        hr_json_end_array(&json);
     }
-    (void)fputs("],\"total\":{", out);
-    print_tally_json(out, &summary->total);
-    (void)fprintf(out, "},\"peeks\":%" PRIu64 ",\"releases\":%" PRIu64, summary->peeks, summary->releases);
+    hr_json_begin_object_at(&json, "total");
+    end_with_tally(&json, &summary->total);
+    hr_json_whole(&json, "peeks", summary->peeks);
+    hr_json_whole(&json, "releases", summary->releases);
     if (summary->other_ops > 0) {
-        (void)fprintf(out, ",\"other_ops\":%" PRIu64, summary->other_ops);
+        hr_json_whole(&json, "other_ops", summary->other_ops);
     }
-    (void)fputs("}\n", out);
+    hr_json_end_object(&json);
+    hr_json_end_line(&json);
 }

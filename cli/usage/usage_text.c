@@ -4,6 +4,7 @@
 
 #include "base/minmax.h"
 #include "cli/usage/key_file.h"
+#include "node/text/json_stream.h"
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"
 #include "rpc/msgpack/pairs.h"
@@ -124,20 +125,32 @@ static void print_text(const struct hr_usage_style *style, const struct hr_usage
     (void)fputc('\n', stdout);
 }
 
-/* Leaves the object open. */
-static void print_json(const struct hr_usage_label *label, struct hr_span limits, const char *error)
+static void print_json(const struct hr_usage_style *style, const struct hr_usage_label *label, struct hr_span limits,
+                       const char *error, const struct row *worst)
 {
-    (void)fputs("{\"attributes\":{", stdout);
+    struct hr_json json = hr_json_stream(stdout);
+    hr_json_begin_object(&json);
+    hr_json_begin_object_at(&json, "attributes");
     for (uint32_t i = 0; i < label->count; i++) {
-        (void)printf("%s\"%.*s\":", i > 0 ? "," : "", (int)label->at[i].name.bytes, label->at[i].name.at);
-        hr_text_print_json(stdout, label->at[i].value);
+        hr_json_key(&json, label->at[i].name);
+        hr_json_text(&json, NULL, label->at[i].value);
     }
-    (void)fputs(error != NULL ? "},\"error\":" : "},\"limits\":", stdout);
+    hr_json_end_object(&json);
     if (error != NULL) {
-        hr_text_print_json(stdout, hr_span_of(error));
-    } else if (hr_value_print_json(stdout, limits) != HR_OK) {
-        (void)fputs("null", stdout);
+        hr_json_string(&json, "error", error);
+    } else {
+        (void)hr_json_value(&json, "limits", limits);
     }
+    if (style->shows_accuracy) {
+        hr_json_string(&json, "note", note_of(worst));
+        if (worst->fault != NULL) {
+            hr_json_null(&json, "accuracy");
+        } else {
+            hr_json_string(&json, "accuracy", hr_accuracy_name(row_accuracy(worst)));
+        }
+    }
+    hr_json_end_object(&json);
+    hr_json_end_line(&json);
 }
 
 void hr_usage_print_header(const struct hr_usage_style *style, const struct hr_usage_label *label)
@@ -176,14 +189,7 @@ bool hr_usage_print(const struct hr_usage_style *style, const struct hr_usage_la
         }
     }
     if (style->format == HR_USAGE_JSON) {
-        print_json(label, limits, error);
-        if (style->shows_accuracy) {
-            (void)fputs(",\"note\":", stdout);
-            hr_text_print_json(stdout, hr_span_of(note_of(&worst)));
-            (void)(worst.fault != NULL ? printf(",\"accuracy\":null")
-                                       : printf(",\"accuracy\":\"%s\"", hr_accuracy_name(row_accuracy(&worst))));
-        }
-        (void)puts("}");
+        print_json(style, label, limits, error, &worst);
     }
     return worst.fault == NULL && row_accuracy(&worst) <= style->accepted;
 }

@@ -24,7 +24,7 @@
 #define HR_NOTES_MAX 16 /* a person reads no more */
 #define HR_NOTE_BYTES 384
 
-/* The first HR_NOTES_MAX sentences. They quote only names and networks, so none needs escaping in JSON. */
+/* The first HR_NOTES_MAX sentences. */
 struct hr_notes {
     uint32_t count;
     char texts[HR_NOTES_MAX][HR_NOTE_BYTES];

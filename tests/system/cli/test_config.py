@@ -33,6 +33,13 @@ class Config(cli.Case):
             self.assertEqual(json.loads(self.prints("config", "check", "--json", path))["lists"],
                              [{"list": "l", "addresses": addresses, "texts": texts}])
 
+    def test_a_note_with_quotes_is_escaped_in_json(self):
+        path = self.write("l.yaml", "limits: [{name: a, key: org, rate: 9/s, shard_by: org},\n"
+                                    "  {name: b, key: org, rate: 9/s, shard_by: {attribute: org, with: c}},\n"
+                                    "  {name: c, key: org, rate: 1/s}]\n")
+        self.assertIn('a and b differ in the "with" of shard_by, so their counters do not share an owner',
+                      json.loads(self.prints("config", "check", "--json", path))["notes"])
+
     def test_an_empty_list_is_noted(self):
         rules = "rules: [{name: r, when: {ip: {in: l}}, action: deny}]\nlimits: []\n"
         for empty in "[]", "{values: []}", "{}", "null":
