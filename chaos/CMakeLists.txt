@@ -3,7 +3,7 @@ headroom_layer(world FOLDERS world USES hr_storage)
 
 # The simulator, its checkers and reports; and what breaks real processes (docs/guides/chaos.md).
 headroom_layer(chaos
-  FOLDERS check cmd live load rehearse report sim
+  FOLDERS check cmd live load rehearse report sim sim/cluster sim/faults sim/judges sim/plan sim/probes sim/state
   USES hr_world hr_command jansson)
 
 headroom_program(headroom-chaos SOURCES chaos_main.c USES hr_chaos)

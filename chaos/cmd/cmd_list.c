@@ -4,7 +4,7 @@
 #include "chaos/check/check.h"
 #include "chaos/cmd/cmd_chaos.h"
 #include "chaos/live/scenario.h"
-#include "chaos/sim/schedule.h"
+#include "chaos/sim/plan/schedule.h"
 #include "node/text/value_text.h"
 
 static const struct hr_help help = {

@@ -6,8 +6,8 @@
 
 #include "base/minmax.h"
 #include "chaos/check/customers.h"
-#include "chaos/sim/notation.h"
-#include "chaos/sim/schedule.h"
+#include "chaos/sim/plan/notation.h"
+#include "chaos/sim/plan/schedule.h"
 #include "node/config/doc/doc_yaml.h"
 
 #define MILLION 1000000

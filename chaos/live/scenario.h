@@ -19,7 +19,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "base/units.h"
-#include "chaos/sim/notation.h"
+#include "chaos/sim/plan/notation.h"
 #include "cli/local/local_links.h"
 #include "cli/local/local_plan.h"
 #include "limiter/policy/amount_text.h"

@@ -13,7 +13,7 @@
 #include "base/span.h"
 #include "chaos/check/central.h"
 #include "chaos/check/check.h"
-#include "chaos/sim/schedule.h"
+#include "chaos/sim/plan/schedule.h"
 
 #define HR_RESULTS_LINE_BYTES_MAX ((size_t)64 << 20) /* a run of many days has tens of thousands of faults */
 #define HR_RESULTS_KEPT_MAX 10000                    /* failed runs, and scenarios, each */

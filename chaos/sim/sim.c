@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/minmax.h"
-#include "chaos/sim/sim_state.h"
+#include "chaos/sim/state/sim_state.h"
 #include "region/global/loose/exchange.h"
 
 #define AUDIT_NS (20 * HR_NS_PER_S) /* of each node */

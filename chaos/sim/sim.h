@@ -18,7 +18,7 @@
 #include "chaos/check/check.h"
 #include "chaos/check/tally.h"
 #include "chaos/load/traffic.h"
-#include "chaos/sim/schedule.h"
+#include "chaos/sim/plan/schedule.h"
 #include "chaos/world/net.h"
 #include "chaos/world/place.h"
 #include "node/config/limits/limits_yaml.h"

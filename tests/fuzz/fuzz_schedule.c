@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "chaos/sim/schedule.h"
+#include "chaos/sim/plan/schedule.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

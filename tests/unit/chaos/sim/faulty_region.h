@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "chaos/check/key_space.h"
-#include "chaos/sim/node.h"
+#include "chaos/sim/state/node.h"
 #include "rpc/api/response.h"
 
 #define NODES 3

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "chaos/sim/idle.h"
+#include "chaos/sim/state/idle.h"
 #include "gossip/message/envelope.h"
 #include "region/fallback/journal.h"
 #include "region/global/loose/wire.h"

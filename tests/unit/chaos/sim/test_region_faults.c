@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "chaos/sim/region_faults.h"
+#include "chaos/sim/plan/region_faults.h"
 
 #define DAY_MS INT64_C(86400000)
 

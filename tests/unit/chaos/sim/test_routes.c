@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "chaos/sim/routes.h"
+#include "chaos/sim/state/routes.h"
 
 static const char names[][HR_SIM_PLACE_BYTES_MAX] = {"eu-1", "eu-2", "eu-3", "us-1", "us-2", "us-3"};
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "chaos/sim/schedule.h"
+#include "chaos/sim/plan/schedule.h"
 
 static const struct hr_sim_shape shape = {3, 3};
 

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "chaos/report/sim_text.h"
-#include "chaos/sim/limits_builtin.h"
+#include "chaos/sim/plan/limits_builtin.h"
 #include "chaos/sim/shrink.h"
 
 struct fixture {
