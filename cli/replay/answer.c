@@ -10,17 +10,17 @@
 
 /* The values, by type. */
 
-#define put_text hr_json_text
-#define put_flag hr_json_bool
-#define put_whole hr_json_whole
-#define put_in_region hr_json_whole
+#define put_text hr_pack_json_text
+#define put_flag hr_pack_json_bool
+#define put_whole hr_pack_json_whole
+#define put_in_region hr_pack_json_whole
 
 static void put_wait(struct hr_packer *out, int64_t number)
 {
     if (number < 0) {
         HR_JSON_PUT(out, "-");
     }
-    hr_json_whole(out, number < 0 ? 0 - (uint64_t)number : (uint64_t)number);
+    hr_pack_json_whole(out, number < 0 ? 0 - (uint64_t)number : (uint64_t)number);
 }
 
 static void put_text_or_nil(struct hr_packer *out, struct hr_span text)
@@ -34,19 +34,19 @@ static void put_text_or_nil(struct hr_packer *out, struct hr_span text)
 
 static void put_mode(struct hr_packer *out, enum hr_mode mode)
 {
-    hr_json_name(out, hr_span_of(hr_mode_name(mode)));
+    hr_pack_json_name(out, hr_span_of(hr_mode_name(mode)));
 }
 
 static void put_action(struct hr_packer *out, enum hr_action action)
 {
-    hr_json_name(out, hr_span_of(hr_action_name(action)));
+    hr_pack_json_name(out, hr_span_of(hr_action_name(action)));
 }
 
 static void put_lease(struct hr_packer *out, struct hr_id128 lease)
 {
     char digits[HR_LEASE_TEXT_BYTES];
     hr_hex_write(lease, digits);
-    hr_json_name(out, (struct hr_span){digits, sizeof(digits)});
+    hr_pack_json_name(out, (struct hr_span){digits, sizeof(digits)});
 }
 
 /* A JSON object that is being written. */
@@ -141,7 +141,7 @@ size_t hr_answer_numbered(const struct hr_decision *decision, uint64_t line, cha
 {
     struct hr_packer out = {.at = ret_line, .room = HR_ANSWER_BYTES_MAX};
     HR_JSON_PUT(&out, "{\"line\":");
-    hr_json_whole(&out, line);
+    hr_pack_json_whole(&out, line);
     put_replayed(&out, ',', decision);
     return hr_packer_bytes(&out).bytes;
 }
@@ -150,9 +150,9 @@ size_t hr_answer_flag(const char *key, bool value, char *ret_line)
 {
     struct hr_packer out = {.at = ret_line, .room = HR_ANSWER_BYTES_MAX};
     HR_JSON_PUT(&out, "{");
-    hr_json_name(&out, hr_span_of(key));
+    hr_pack_json_name(&out, hr_span_of(key));
     HR_JSON_PUT(&out, ":");
-    hr_json_bool(&out, value);
+    hr_pack_json_bool(&out, value);
     HR_JSON_PUT(&out, "}\n");
     return hr_packer_bytes(&out).bytes;
 }

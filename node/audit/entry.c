@@ -14,11 +14,11 @@ void hr_entry_begin(struct hr_entry_author *author, struct hr_span event, struct
     HR_JSON_PUT(out, HR_ENTRY_START);
     hr_pack_raw(out, author->time_text, HR_INSTANT_TEXT_BYTES - 1);
     HR_JSON_PUT(out, "\",\"event\":");
-    hr_json_name(out, event);
+    hr_pack_json_name(out, event);
     HR_JSON_PUT(out, ",\"node\":");
-    hr_json_name(out, author->node);
+    hr_pack_json_name(out, author->node);
     HR_JSON_PUT(out, ",\"region\":");
-    hr_json_name(out, author->region);
+    hr_pack_json_name(out, author->region);
 }
 
 /* --- attributes --- */
@@ -34,12 +34,12 @@ static void put_attribute(const struct hr_entry_author *author, const struct hr_
                           struct hr_packer *out)
 {
     char hash[HR_HASHED_VALUE_BYTES];
-    hr_json_name(out, attribute->name);
+    hr_pack_json_name(out, attribute->name);
     hr_pack_byte(out, ':');
     if (is_own || hr_attribute_is_safe(author->safe, attribute->name)) {
-        hr_json_text(out, attribute->value);
+        hr_pack_json_text(out, attribute->value);
     } else {
-        hr_json_name(out, hr_attribute_hash(&author->key, attribute->value, hash));
+        hr_pack_json_name(out, hr_attribute_hash(&author->key, attribute->value, hash));
     }
 }
 
@@ -155,7 +155,7 @@ static void put_wait(int64_t wait_ms, struct hr_packer *out)
     if (wait_ms == HR_NEVER_MS) {
         HR_JSON_PUT(out, "null");
     } else {
-        hr_json_whole(out, (uint64_t)wait_ms);
+        hr_pack_json_whole(out, (uint64_t)wait_ms);
     }
 }
 
@@ -163,15 +163,15 @@ static void put_id(struct hr_id128 id, struct hr_packer *out)
 {
     char digits[HR_LEASE_TEXT_BYTES];
     hr_hex_write(id, digits);
-    hr_json_name(out, (struct hr_span){digits, sizeof(digits)});
+    hr_pack_json_name(out, (struct hr_span){digits, sizeof(digits)});
 }
 
 static void put_numbers(const struct hr_row *row, struct hr_packer *out)
 {
     HR_JSON_PUT(out, ",\"limit\":");
-    hr_json_whole(out, hr_row_capacity(row));
+    hr_pack_json_whole(out, hr_row_capacity(row));
     HR_JSON_PUT(out, ",\"remaining\":");
-    hr_json_whole(out, row->remaining);
+    hr_pack_json_whole(out, row->remaining);
     HR_JSON_PUT(out, ",\"reset_after_ms\":");
     put_wait(row->reset_after_ms, out);
     HR_JSON_PUT(out, ",\"counter\":");
@@ -188,9 +188,9 @@ static void put_mode(const struct hr_row *row, struct hr_packer *out)
 static void put_row(const struct hr_row *row, struct hr_packer *out)
 {
     HR_JSON_PUT(out, "{\"name\":");
-    hr_json_name(out, row->limit->name);
+    hr_pack_json_name(out, row->limit->name);
     HR_JSON_PUT(out, ",\"allowed\":");
-    hr_json_bool(out, row->allowed);
+    hr_pack_json_bool(out, row->allowed);
     put_mode(row, out);
     put_numbers(row, out);
     hr_pack_byte(out, '}');
@@ -216,12 +216,12 @@ static void put_verdict(const struct hr_decision *decision, struct hr_packer *ou
 {
     struct hr_span decider = hr_decision_decider(decision);
     HR_JSON_PUT(out, ",\"allowed\":");
-    hr_json_bool(out, decision->allowed);
+    hr_pack_json_bool(out, decision->allowed);
     HR_JSON_PUT(out, ",\"reason\":");
-    hr_json_name(out, reason_of(decision));
+    hr_pack_json_name(out, reason_of(decision));
     if (decider.bytes > 0) {
         HR_JSON_PUT(out, ",\"decided_by\":");
-        hr_json_name(out, decider);
+        hr_pack_json_name(out, decider);
     }
     if (!decision->allowed) {
         HR_JSON_PUT(out, ",\"retry_after_ms\":");
@@ -238,7 +238,7 @@ static void put_circumstances(const struct hr_entry_author *author, const struct
 {
     if (observation->rule != NULL) {
         HR_JSON_PUT(out, ",\"rule\":");
-        hr_json_name(out, observation->rule->name);
+        hr_pack_json_name(out, observation->rule->name);
     }
     if (observation->is_degraded) {
         HR_JSON_PUT(out, ",\"degraded\":true");
@@ -247,11 +247,11 @@ static void put_circumstances(const struct hr_entry_author *author, const struct
         HR_JSON_PUT(out, ",\"audit\":true");
     }
     HR_JSON_PUT(out, ",\"cost\":");
-    hr_json_whole(out, observation->cost);
+    hr_pack_json_whole(out, observation->cost);
     HR_JSON_PUT(out, ",\"sample_rate\":");
-    hr_json_millionths(out, observation->rate_ppm);
+    hr_pack_json_millionths(out, observation->rate_ppm);
     HR_JSON_PUT(out, ",\"policy_version\":");
-    hr_json_name(out, hr_policy_version_text(&author->policy));
+    hr_pack_json_name(out, hr_policy_version_text(&author->policy));
 }
 
 void hr_entry_decision(struct hr_entry_author *author, const struct hr_observation *observation, struct hr_packer *out)
@@ -289,13 +289,13 @@ void hr_entry_threshold(struct hr_entry_author *author, const struct hr_threshol
     HR_JSON_PUT(out, ",\"id\":");
     put_id(threshold->id, out);
     HR_JSON_PUT(out, ",\"percent\":");
-    hr_json_millionths(out, (int64_t)spent_ppm_of(threshold) * 100);
+    hr_pack_json_millionths(out, (int64_t)spent_ppm_of(threshold) * 100);
     if (threshold->row->limit->has_warn_left) {
         HR_JSON_PUT(out, ",\"left\":");
-        hr_json_whole(out, threshold->level);
+        hr_pack_json_whole(out, threshold->level);
     }
     HR_JSON_PUT(out, ",\"name\":");
-    hr_json_name(out, threshold->row->limit->name);
+    hr_pack_json_name(out, threshold->row->limit->name);
     put_mode(threshold->row, out);
     put_numbers(threshold->row, out);
     hr_entry_attributes(author, threshold->staged->attributes, threshold->staged->attribute_count, out);
@@ -310,13 +310,13 @@ void hr_entry_loss(struct hr_entry_author *author, const struct hr_audit_loss *l
     char since[HR_INSTANT_TEXT_BYTES];
     hr_entry_begin(author, HR_SPAN("lost"), at, out);
     HR_JSON_PUT(out, ",\"missing\":");
-    hr_json_whole(out, loss->count);
+    hr_pack_json_whole(out, loss->count);
     HR_JSON_PUT(out, ",\"cause\":");
-    hr_json_name(out, hr_span_of(loss->cause));
+    hr_pack_json_name(out, hr_span_of(loss->cause));
     if (loss->since.ns != 0) {
         hr_instant_text(loss->since, since);
         HR_JSON_PUT(out, ",\"since\":");
-        hr_json_name(out, hr_span_of(since));
+        hr_pack_json_name(out, hr_span_of(since));
     }
     HR_JSON_PUT(out, "}\n");
 }

@@ -95,7 +95,7 @@ static void put_values(const struct hr_entry_author *author, struct hr_values va
     struct hr_span value;
     HR_JSON_PUT(out, ",\"values\":[");
     while (hr_values_next(&values, &value)) {
-        hr_json_name(out, hr_attribute_hash(&author->key, value, hash));
+        hr_pack_json_name(out, hr_attribute_hash(&author->key, value, hash));
         if (values.count > 0) {
             hr_pack_byte(out, ',');
         }
@@ -110,25 +110,25 @@ static void put_params(const struct hr_entry_author *author, const struct hr_par
     }
     if ((params->present & HR_PARAM_BIT(HR_PARAM_TTL)) != 0) {
         HR_JSON_PUT(out, ",\"ttl_ms\":");
-        hr_json_whole(out, params->ttl_ns / HR_NS_PER_MS);
+        hr_pack_json_whole(out, params->ttl_ns / HR_NS_PER_MS);
     }
     if ((params->present & HR_PARAM_BIT(HR_PARAM_VALUE)) != 0) {
         HR_JSON_PUT(out, ",\"value\":");
-        hr_json_millionths(out, params->value_millionths);
+        hr_pack_json_millionths(out, params->value_millionths);
     }
     if ((params->present & HR_PARAM_BIT(HR_PARAM_AMOUNT)) != 0) {
         HR_JSON_PUT(out, ",\"amount\":");
-        hr_json_whole(out, params->amount);
+        hr_pack_json_whole(out, params->amount);
     }
     if ((params->present & HR_PARAM_BIT(HR_PARAM_ID)) != 0 && hr_hex_read(params->id, &(struct hr_id128){0})) {
         HR_JSON_PUT(out, ",\"override\":"); /* no other change has an id */
-        hr_json_name(out, params->id);
+        hr_pack_json_name(out, params->id);
     }
     if (params->limit_count > 0) {
         HR_JSON_PUT(out, ",\"names\":[");
     }
     for (uint32_t i = 0; i < params->limit_count; i++) {
-        hr_json_name(out, params->limits[i]);
+        hr_pack_json_name(out, params->limits[i]);
         hr_pack_byte(out, i + 1 < params->limit_count ? ',' : ']');
     }
 }
@@ -137,9 +137,9 @@ static void put_field(const char *key, struct hr_span text, struct hr_packer *ou
 {
     if (text.bytes > 0) {
         hr_pack_byte(out, ',');
-        hr_json_name(out, hr_span_of(key));
+        hr_pack_json_name(out, hr_span_of(key));
         hr_pack_byte(out, ':');
-        hr_json_text(out, text);
+        hr_pack_json_text(out, text);
     }
 }
 

@@ -13,18 +13,18 @@
 #define HR_JSON_PUT(out, literal) hr_pack_raw((out), (literal), sizeof(literal) - 1)
 
 /* Any bytes as a string (base/json_string.h): without its quotes, and with them. */
-void hr_json_characters(struct hr_packer *out, struct hr_span text);
-void hr_json_text(struct hr_packer *out, struct hr_span text);
+void hr_pack_json_characters(struct hr_packer *out, struct hr_span text);
+void hr_pack_json_text(struct hr_packer *out, struct hr_span text);
 
 /* The same for a text that needs no escapes, such as a name or a hash. */
-static inline void hr_json_name(struct hr_packer *out, struct hr_span name)
+static inline void hr_pack_json_name(struct hr_packer *out, struct hr_span name)
 {
     hr_pack_byte(out, '"');
     hr_pack_raw(out, name.at, name.bytes);
     hr_pack_byte(out, '"');
 }
 
-static inline void hr_json_bool(struct hr_packer *out, bool value)
+static inline void hr_pack_json_bool(struct hr_packer *out, bool value)
 {
     if (value) {
         HR_JSON_PUT(out, "true");
@@ -33,9 +33,9 @@ static inline void hr_json_bool(struct hr_packer *out, bool value)
     }
 }
 
-void hr_json_whole(struct hr_packer *out, uint64_t number);
+void hr_pack_json_whole(struct hr_packer *out, uint64_t number);
 
 /* As a decimal fraction without trailing zeros. */
-void hr_json_millionths(struct hr_packer *out, int64_t millionths);
+void hr_pack_json_millionths(struct hr_packer *out, int64_t millionths);
 
 #endif

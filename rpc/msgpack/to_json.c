@@ -18,7 +18,7 @@ static enum hr_err write_string(struct hr_packer *text, struct hr_span string)
     if (!hr_utf8_is_valid(string)) {
         return HR_E_INVALID;
     }
-    hr_json_text(text, string);
+    hr_pack_json_text(text, string);
     return HR_OK;
 }
 
@@ -28,7 +28,7 @@ static enum hr_err write_number(struct hr_unpacker *in, struct hr_packer *text)
     enum hr_err err = hr_unpack_signed(in, &number);
     if (err == HR_OK) {
         write_raw(text, number < 0 ? "-" : "");
-        hr_json_whole(text, number < 0 ? 0 - (uint64_t)number : (uint64_t)number);
+        hr_pack_json_whole(text, number < 0 ? 0 - (uint64_t)number : (uint64_t)number);
     }
     return err;
 }
@@ -39,9 +39,9 @@ static enum hr_err write_real(struct hr_unpacker *in, struct hr_packer *text)
     uint64_t whole;
     int64_t millionths;
     if (hr_unpack_integral(in, &whole) == HR_OK) {
-        hr_json_whole(text, whole);
+        hr_pack_json_whole(text, whole);
     } else if (hr_unpack_millionths(in, &millionths) == HR_OK) {
-        hr_json_millionths(text, millionths);
+        hr_pack_json_millionths(text, millionths);
     } else {
         return HR_E_INVALID;
     }

@@ -113,7 +113,7 @@ void hr_http_begin_problem(struct hr_packer *text, unsigned status)
 void hr_http_write_problem(struct hr_packer *text, unsigned status, const struct hr_fault *fault)
 {
     hr_http_begin_problem(text, status);
-    hr_json_characters(text, hr_fault_text(fault));
+    hr_pack_json_characters(text, hr_fault_text(fault));
     HR_HTTP_PUT(text, "\",\"code\":\"");
     put(text, hr_code_name(fault->code));
     HR_HTTP_PUT(text, "\"}\n");

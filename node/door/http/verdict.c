@@ -230,14 +230,15 @@ void hr_http_write_denial(struct hr_packer *text, const struct hr_response_decis
     } else if (hr_span_equal(decision->reason, HR_SPAN(HR_OVERLOADED_REASON))) {
         HR_HTTP_PUT(text, "the rate limiter is overloaded");
     } else {
-        hr_json_characters(text, is_by_rule(decision) ? HR_SPAN("denied by the rule ") : HR_SPAN("over the limit "));
-        hr_json_characters(text, decision->decided_by);
+        hr_pack_json_characters(text,
+                                is_by_rule(decision) ? HR_SPAN("denied by the rule ") : HR_SPAN("over the limit "));
+        hr_pack_json_characters(text, decision->decided_by);
     }
     HR_HTTP_PUT(text, "\",\"decided_by\":\"");
-    hr_json_characters(text, decision->decided_by);
+    hr_pack_json_characters(text, decision->decided_by);
     if (decision->reason.bytes > 0) {
         HR_HTTP_PUT(text, "\",\"reason\":\"");
-        hr_json_characters(text, decision->reason);
+        hr_pack_json_characters(text, decision->reason);
     }
     HR_HTTP_PUT(text, "\",\"retry_after_ms\":");
     if (decision->retry_after_ms < 0) {
