@@ -1,5 +1,6 @@
 """check_cycles.py BUILD [FILES]: fails if more than FILES (4) source files of the product call each other in a cycle.
 
+No files of the simulator may do so.
 A file calls another if its object needs a symbol that the other defines. Objects that are not built are left out.
 """
 
@@ -9,17 +10,19 @@ import sys
 from pathlib import Path
 
 PRODUCT = ("base", "limiter", "rpc", "storage", "gossip", "region", "node", "cli", "clients")
+SIMULATOR = ("chaos/sim",)
 
 
-def product_objects(build):
-    """The objects of the product's libraries and programs, by source file."""
+def objects_in(build, folders):
+    """The objects of the source files in these folders, by source file."""
     commands = json.loads((build / "compile_commands.json").read_text())
     paths = {}
     for entry in commands:
         words = entry["command"].split()
         output = Path(words[words.index("-o") + 1])
-        if output.parts[0] in PRODUCT and (build / output).exists():
-            paths[Path(*output.parts[: output.parts.index("CMakeFiles")]) / source_of(output)] = build / output
+        source = Path(*output.parts[: output.parts.index("CMakeFiles")]) / source_of(output)
+        if any(source.is_relative_to(folder) for folder in folders) and (build / output).exists():
+            paths[source] = build / output
     return paths
 
 
@@ -66,11 +69,8 @@ def cycles(calls):
     return sorted(sorted(group) for group in groups if group)
 
 
-def main():
-    files_max = int(sys.argv[2]) if len(sys.argv) > 2 else 4
-    objects = product_objects(Path(sys.argv[1]))
-    if not objects:
-        sys.exit(f"{sys.argv[1]} has no objects: build it first")
+def report_cycles(objects, files_max):
+    """Prints the cycles of more than files_max files, and returns whether there are any."""
     calls = call_graph(objects)
     too_large = [group for group in cycles(calls) if len(group) > files_max]
     for group in too_large:
@@ -78,7 +78,18 @@ def main():
         for source in group:
             for callee in sorted(calls[source].keys() & set(group)):
                 print(f"  {source} -> {callee}: {' '.join(calls[source][callee])}")
-    return 1 if too_large else 0
+    return bool(too_large)
+
+
+def main():
+    build = Path(sys.argv[1])
+    product, simulator = objects_in(build, PRODUCT), objects_in(build, SIMULATOR)
+    if not product:
+        sys.exit(f"{build} has no objects: build it first")
+    has_failed = report_cycles(product, int(sys.argv[2]) if len(sys.argv) > 2 else 4)
+    if simulator:
+        has_failed |= report_cycles(simulator, 1)
+    return 1 if has_failed else 0
 
 
 if __name__ == "__main__":

@@ -11,7 +11,8 @@ cd "${1:?usage: check_layers.sh ROOT}"
 # Lowest first. The order is that of docs/internals/architecture.md.
 layers="clients/c base limiter rpc storage gossip region node/metrics
     node/shard node/core node/text node/config node/audit node/net node/door node/worker node/admin node/daemon
-    cli chaos bench tests"
+    cli chaos/world chaos/check chaos/load chaos/sim/plan chaos/sim/state chaos/sim/judges chaos/sim/cluster
+    chaos/sim/probes chaos/sim/faults chaos bench tests"
 
 # A header's prefix, and what the name of a file that includes it must end in. cmocka is for tests/unit only.
 libraries="
@@ -29,7 +30,7 @@ for layer in $layers; do
 done
 
 # shellcheck disable=SC2086 # one word for each folder
-find $folders -name '*.[ch]' -exec grep -nE '^[ 	]*#[ 	]*include' /dev/null {} + | LC_ALL=C sort -t: -k1,1 -k2,2n |
+find $folders -name '*.[ch]' -exec grep -nE '^[ 	]*#[ 	]*include' /dev/null {} + | LC_ALL=C sort -ut: -k1,1 -k2,2n |
 awk -F: -v layers="$layers" -v libraries="$libraries" '
     function report(what) {
         printf "%s:%s: %s\n", $1, $2, what
@@ -38,6 +39,9 @@ awk -F: -v layers="$layers" -v libraries="$libraries" '
 
     function layer_of(path, parts) {
         split(path, parts, "/")
+        if ((parts[1] "/" parts[2] "/" parts[3]) in rank) {
+            return parts[1] "/" parts[2] "/" parts[3]
+        }
         return (parts[1] "/" parts[2]) in rank ? parts[1] "/" parts[2] : parts[1]
     }
 

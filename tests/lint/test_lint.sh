@@ -117,6 +117,8 @@ plant check_layers.sh base/a.h '#include "limiter/l.h"\n' 'base/ must not includ
 plant check_layers.sh limiter/l.c '  #  include "node/core/n.h"\n' 'limiter/ must not include node/core/'
 plant check_layers.sh node/core/n.h '#include "tests/lib/t.h"\n' 'node/core/ must not include tests/'
 plant check_layers.sh node/core/n.h '#include "node/text/t.h"\n' 'node/core/ must not include node/text/'
+plant check_layers.sh chaos/sim/judges/j.c '#include "chaos/sim/cluster/c.h"\n' \
+    'judges/ must not include chaos/sim/cluster/'
 plant check_layers.sh base/a.c '#include "a.h"\n' '"a.h" is no path from the root'
 plant check_layers.sh node/core/n.h '#include "../base/a.h"\n' '"../base/a.h" is no path from the root'
 for pair in uv.h:uv nng/nng.h:nng lmdb.h:lmdb yaml.h:yaml jansson.h:jansson sodium.h:sodium sodium/core.h:sodium \
@@ -195,6 +197,15 @@ python3 "$lint/check_cycles.py" "$tree/build" || fail 'check_cycles.py on a cycl
 make_ring 5
 if out=$(python3 "$lint/check_cycles.py" "$tree/build") || [ "${out#a call cycle of 5 files}" = "$out" ]; then
     fail "check_cycles.py on a cycle of five files: $out"
+fi
+make_ring 2
+objects=chaos/CMakeFiles/hr_chaos.dir/sim
+mkdir -p "$tree/build/$objects"
+cp "$tree"/build/base/CMakeFiles/hr_base.dir/f?.c.o "$tree/build/$objects"
+sed -i "s|]|,{\"command\": \"cc -o $objects/f1.c.o\"},{\"command\": \"cc -o $objects/f2.c.o\"}]|" \
+    "$tree/build/compile_commands.json"
+if out=$(python3 "$lint/check_cycles.py" "$tree/build") || [ "${out#a call cycle of 2 files}" = "$out" ]; then
+    fail "check_cycles.py on a cycle of two files of the simulator: $out"
 fi
 
 # expect_links FILE TEXT [REPORT]: with TEXT in FILE, check_links.py prints REPORT and exits 1, or else nothing and 0.

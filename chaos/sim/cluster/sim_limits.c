@@ -1,6 +1,8 @@
 /* A node's limits in a run with an operator. They come from the product's catalog, through its guards, and what was put
  * at run time is stored and replicated as the daemon does it (node/admin/limits). */
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/cluster/sim_limits.h"
+
+#include "chaos/sim/state/sim_procedures.h"
 #include "node/admin/limits/limits.h"
 #include "rpc/msgpack/to_json.h"
 

@@ -1,8 +1,10 @@
 /* Backs up and restores a region's counters with the steps that `headroom backup` and `headroom restore` send
  * (node/core/backup/step.h). Each turn takes the answer to the last request, and sends the next. */
+#include "chaos/sim/faults/sim_backup.h"
+
 #include <stdlib.h>
 
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/cluster/sim_nodes.h"
 #include "node/core/backup/backup.h"
 
 #define CHUNK_BYTES (64U << 10)

@@ -1,8 +1,13 @@
-/* Makes the nodes, disks, clocks and links of a simulated cluster follow the schedule. */
+#include "chaos/sim/faults/sim_faults.h"
+
 #include <stdlib.h>
 
 #include "base/minmax.h"
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/cluster/sim_nodes.h"
+#include "chaos/sim/faults/sim_overload.h"
+#include "chaos/sim/faults/sim_pause.h"
+#include "chaos/sim/judges/sim_regions.h"
+#include "chaos/sim/state/sim_struck.h"
 
 /* A healthy disk's sync. */
 #define SYNC_MIN_NS HR_NS_PER_MS
@@ -12,8 +17,6 @@
 #define ENDED_DELAY_NS_MAX (3 * HR_NS_PER_S) /* more than one random fault adds */
 
 #define STEPS_NS_MAX (10 * HR_STEP_MS_MAX * HR_NS_PER_MS) /* of all that strike one clock at a time */
-
-#define STANDALONE_SETTLES_NS (8 * HR_NS_PER_S) /* longer than a round of signals */
 
 /* What strikes a node now, all together. */
 struct condition {
@@ -291,18 +294,6 @@ static void add_to_link(struct hr_sim_link *link, const struct hr_striking *stri
     }
 }
 
-static bool is_on_link(const struct hr_striking *striking, struct hr_sim_shape shape, uint32_t from, uint32_t to)
-{
-    const struct hr_sim_place all = {HR_SIM_PLACE_ALL, 0};
-    struct hr_sim_place a = striking->places[0];
-    struct hr_sim_place b = striking->strike == HR_STRIKE_SWIZZLE ? all : striking->places[1];
-    if (hr_sim_place_holds(a, shape, from) && hr_sim_place_holds(b, shape, to)) {
-        return true;
-    }
-    bool is_one_way = striking->strike == HR_STRIKE_CUT_ONE_WAY || hr_strike_is_dead_flow(striking->strike);
-    return !is_one_way && hr_sim_place_holds(a, shape, to) && hr_sim_place_holds(b, shape, from);
-}
-
 static void set_link(struct hr_sim *sim, uint32_t from, uint32_t to)
 {
     struct hr_sim_link *link = hr_net_link(sim->net, from, to);
@@ -313,7 +304,7 @@ static void set_link(struct hr_sim *sim, uint32_t from, uint32_t to)
     link->cuts += sim->members[from].is_isolated || sim->members[to].is_isolated;
     for (uint32_t i = 0; i < sim->active_count; i++) {
         const struct hr_striking *striking = &sim->schedule->all[sim->active[i]];
-        if (is_on_link(striking, sim->options->shape, from, to)) {
+        if (hr_sim_is_on_link(striking, sim->options->shape, from, to)) {
             add_to_link(link, striking, sim->members[from].started_at);
         }
     }
@@ -336,25 +327,7 @@ static void set_links_from(struct hr_sim *sim, uint32_t from)
     }
 }
 
-/* A cluster's regions are looked at before anything changes for the worse, and again when it has. */
-void hr_sim_note_regions(struct hr_sim *sim)
-{
-    sim->struck_at = sim->at;
-    hr_sim_balance_watch(sim);
-    hr_sim_ledger_watch(sim);
-    hr_sim_loose_watch(sim);
-    for (uint32_t i = 0; sim->bounds != NULL && i < sim->options->shape.regions; i++) {
-        hr_sim_watch_region(sim, i);
-    }
-}
-
-bool hr_sim_was_calm(const struct hr_sim *sim, uint32_t region, hr_ns since)
-{
-    return sim->bounds != NULL ? hr_bounds_was_calm(sim->bounds, region, since)
-                               : sim->active_count == 0 && sim->struck_at + STANDALONE_SETTLES_NS <= since;
-}
-
-static void set_active(struct hr_sim *sim, uint32_t index, bool begins)
+void hr_sim_set_active(struct hr_sim *sim, uint32_t index, bool begins)
 {
     if (begins) {
         sim->outcome->strikes[sim->schedule->all[index].strike]++;
@@ -380,14 +353,8 @@ void hr_sim_apply_faults(struct hr_sim *sim)
     }
 }
 
-void hr_sim_strike(struct hr_sim *sim, uint32_t index, bool begins)
+void hr_sim_apply_strike(struct hr_sim *sim, enum hr_sim_fault_kind strike)
 {
-    enum hr_sim_fault_kind strike = sim->schedule->all[index].strike;
-    hr_sim_note_regions(sim);
-    set_active(sim, index, begins);
-    if (hr_strike_is_procedure(strike) && begins) {
-        hr_sim_operator_begin(sim, &sim->schedule->all[index]);
-    }
     for (uint32_t node = 0; node < sim->node_count && sim->err == HR_OK; node++) {
         if (hr_strike_is_of_links(strike)) {
             set_links_from(sim, node);
@@ -395,65 +362,4 @@ void hr_sim_strike(struct hr_sim *sim, uint32_t index, bool begins)
             set_node(sim, node);
         }
     }
-    hr_sim_note_regions(sim);
-}
-
-/* True if the fault strikes the node itself, or one of its links within its region. */
-static bool strikes_node(const struct hr_sim *sim, const struct hr_striking *striking, uint32_t node)
-{
-    struct hr_sim_shape shape = sim->options->shape;
-    if (!hr_strike_is_of_links(striking->strike)) {
-        return !hr_strike_is_procedure(striking->strike) && hr_sim_place_holds(striking->places[0], shape, node);
-    }
-    uint32_t first = hr_sim_region_of(shape, node) * shape.nodes;
-    for (uint32_t other = first; other < first + shape.nodes; other++) {
-        if (other != node && (is_on_link(striking, shape, node, other) || is_on_link(striking, shape, other, node))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool hr_sim_strikes_region(const struct hr_sim *sim, const struct hr_striking *striking, uint32_t region)
-{
-    bool strikes = false;
-    for (uint32_t i = 0; i < sim->options->shape.nodes; i++) {
-        strikes |= strikes_node(sim, striking, region * sim->options->shape.nodes + i);
-    }
-    return strikes;
-}
-
-/* A link has two ends, but where one node is cut off, that is one loss. Not so where links only lose or delay: an owner
- * may lose its standby then, and later the others. */
-static bool cuts_off_one(const struct hr_sim *sim, const struct hr_striking *striking, uint32_t region)
-{
-    struct hr_sim_shape shape = sim->options->shape;
-    enum hr_sim_fault_kind strike = striking->strike;
-    bool is_of_one = false;
-    for (uint32_t place = 0; place < hr_strike_forms[strike].places; place++) {
-        uint32_t count = 0;
-        for (uint32_t node = region * shape.nodes; node < (region + 1) * shape.nodes; node++) {
-            count += hr_sim_place_holds(striking->places[place], shape, node);
-        }
-        is_of_one |= count == 1;
-    }
-    return is_of_one && (strike == HR_STRIKE_CUT || strike == HR_STRIKE_CUT_ONE_WAY || strike == HR_STRIKE_CLOG ||
-                         strike == HR_STRIKE_SWIZZLE);
-}
-
-uint32_t hr_sim_faults_of(const struct hr_sim *sim, uint32_t region, bool *ret_is_wide)
-{
-    uint32_t nodes = sim->options->shape.nodes, faults = hr_sim_operator_disturbs(sim, region);
-    bool is_wide = !hr_sim_region_runs(sim, region);
-    for (uint32_t i = 0; i < sim->active_count; i++) {
-        const struct hr_striking *striking = &sim->schedule->all[sim->active[i]];
-        uint32_t struck = 0;
-        for (uint32_t node = region * nodes; node < (region + 1) * nodes; node++) {
-            struck += strikes_node(sim, striking, node);
-        }
-        faults += struck > 0;
-        is_wide = is_wide || (struck > 1 && !cuts_off_one(sim, striking, region));
-    }
-    *ret_is_wide = is_wide || faults > 1;
-    return faults;
 }

@@ -1,13 +1,25 @@
 /* The operator, who follows docs/operate/runbook. The schedule says which limits file and weight each place should have
  * at a time. In each turn the operator takes at most one step towards that, and restarts one node at a time, so a
  * procedure takes as long as the cluster needs for it. */
+#include "chaos/sim/faults/sim_operator.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/feature_level.h"
 #include "base/minmax.h"
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/cluster/sim_limits.h"
+#include "chaos/sim/cluster/sim_nodes.h"
+#include "chaos/sim/cluster/sim_tables.h"
+#include "chaos/sim/faults/sim_backup.h"
+#include "chaos/sim/faults/sim_faults.h"
+#include "chaos/sim/judges/sim_balance.h"
+#include "chaos/sim/judges/sim_regions.h"
+#include "chaos/sim/probes/sim_balance_audit.h"
+#include "chaos/sim/state/sim_operator_state.h"
+#include "chaos/sim/state/sim_procedures.h"
+#include "chaos/sim/state/sim_struck.h"
 
 #define TURN_NS (100 * HR_NS_PER_MS)
 #define ROLLED_BACK_NS (5 * HR_NS_PER_S) /* an answer about the limits may be this old */
@@ -19,7 +31,6 @@
 
 #define EVERYWHERE ((struct hr_sim_place){HR_SIM_PLACE_ALL, 0})
 
-enum wait { NOTHING, STOP, RESTART, OUTAGE, READY, ADOPTION, BACKUP, RESTORE };
 static const char *const wait_texts[] = {
     [STOP] = "has not stopped",
     [RESTART] = "has not stopped",
@@ -30,51 +41,7 @@ static const char *const wait_texts[] = {
     [RESTORE] = "is not restored",
 };
 
-/* The next step of a region's restore. */
-enum restore_step { NO_RESTORE, DRAIN, BACK_UP, WIPE, START, MERGE };
-
-struct region {
-    enum restore_step restore;
-    bool runs, has_traffic;
-    bool is_lost, is_declared_lost;
-    hr_ns drained_at;
-    hr_ns lacks_room_until;           /* under `small-pools` */
-    hr_ns had_edit_at[HR_EDIT_COUNT]; /* when a node last replaced that file; INT64_MIN: never */
-};
-
-struct hr_sim_operator {
-    struct region regions[HR_SIM_REGIONS_MAX];
-    uint32_t weights[HR_SIM_REGIONS_MAX]; /* of the node files that are being rolled out */
-    uint32_t key_step, last_key_step;     /* likewise; and where the rotations end */
-    uint32_t counters_max;                /* unless memory is short */
-    uint32_t counters_used;               /* when the latest `small-pools` began */
-    struct hr_sim_backup backup;
-    bool needs_adoption;
-    bool has_open_change; /* of weights or limits: not all regions have adopted it */
-    enum wait waits_for;
-    struct hr_sim_place waits_at;
-    hr_ns waits_since;
-    bool is_done;
-};
-
 /* --- what the schedule asks for --- */
-
-static const struct hr_striking *active_at(const struct hr_sim *sim, uint32_t index)
-{
-    return &sim->schedule->all[sim->active[index]];
-}
-
-/* The latest action of this kind that lasts, or NULL. */
-static const struct hr_striking *find_action(const struct hr_sim *sim, enum hr_sim_fault_kind strike, uint32_t node)
-{
-    for (uint32_t i = sim->active_count; i-- > 0;) {
-        const struct hr_striking *action = active_at(sim, i);
-        if (action->strike == strike && hr_sim_place_holds(action->places[0], sim->options->shape, node)) {
-            return action;
-        }
-    }
-    return NULL;
-}
 
 static struct hr_sim_file wanted_file(const struct hr_sim *sim, uint32_t node)
 {
@@ -123,111 +90,9 @@ static uint8_t wanted_level(const struct hr_sim *sim, uint32_t node)
     return find_action(sim, HR_STRIKE_DOWNGRADE, node) != NULL ? OLD_LEVEL : 0;
 }
 
-/* --- what the rest of the simulator asks --- */
-
-bool hr_sim_had_small_pools(const struct hr_sim *sim, const struct hr_bounds_query *query)
-{
-    return sim->ops != NULL && query->sent < sim->ops->regions[query->region].lacks_room_until;
-}
-
-bool hr_sim_region_runs(const struct hr_sim *sim, uint32_t region)
-{
-    return sim->ops == NULL || sim->ops->regions[region].runs;
-}
-
-uint32_t hr_sim_serving_region(const struct hr_sim *sim, uint32_t region)
-{
-    while (sim->ops != NULL && !sim->ops->regions[region].has_traffic) { /* one always has */
-        region = (region + 1) % sim->options->shape.regions;
-    }
-    return region;
-}
-
-bool hr_sim_is_restoring(const struct hr_sim *sim, uint32_t region)
-{
-    const struct hr_sim_operator *ops = sim->ops;
-    return ops != NULL &&
-           (ops->regions[region].restore > BACK_UP || (ops->waits_for == RESTORE && ops->waits_at.index == region));
-}
-
 static bool is_only_one_with_traffic(const struct hr_sim *sim, uint32_t region)
 {
     return hr_sim_serving_region(sim, (region + 1) % sim->options->shape.regions) == region;
-}
-
-/* A bit for each edit that the node's limits have. */
-static uint32_t edits_of(const struct hr_sim_member *member)
-{
-    return 1U << member->file.edit | member->overruled;
-}
-
-void hr_sim_note_edits(struct hr_sim *sim, const struct hr_sim_member *member)
-{
-    for (enum hr_edit edit = 0; edit < HR_EDIT_COUNT; edit++) {
-        if ((edits_of(member) >> edit & 1) != 0) {
-            sim->ops->regions[member->region].had_edit_at[edit] = sim->at;
-        }
-    }
-}
-
-bool hr_sim_had_edit(const struct hr_sim *sim, uint32_t region, enum hr_edit edit, hr_ns since)
-{
-    uint32_t nodes = sim->options->shape.nodes;
-    bool had = sim->ops->regions[region].had_edit_at[edit] >= since;
-    for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
-        had |= (edits_of(&sim->members[i]) >> edit & 1) != 0 && sim->ops->regions[region].runs;
-    }
-    return had;
-}
-
-bool hr_sim_had_wrong_file(const struct hr_sim *sim, const struct hr_bounds_query *query)
-{
-    bool had = false;
-    for (enum hr_edit edit = HR_EDIT_LOWER; edit < HR_EDIT_COUNT && sim->ops != NULL; edit++) {
-        bool matters = query->shape->is_partial || edit == HR_EDIT_REKEY; /* a limit without a key matches more */
-        for (uint32_t i = 0; i < query->shape->touch_count; i++) {
-            matters |= hr_edit_changes(edit, &sim->universe->limits->limits[query->shape->touches[i].limit]);
-        }
-        had |= matters && hr_sim_had_edit(sim, query->region, edit, query->sent);
-    }
-    return had;
-}
-
-static bool has_wrong_files(const struct hr_sim *sim)
-{
-    bool has = false;
-    for (uint32_t i = 0; i < sim->node_count; i++) {
-        has |= edits_of(&sim->members[i]) >> HR_EDIT_LOWER != 0 && hr_sim_region_runs(sim, sim->members[i].region);
-    }
-    return has;
-}
-
-/* A node need not refuse the file while other limits are in force, or if its peers may have lost their stores too. */
-bool hr_sim_starts_resharded(const struct hr_sim *sim, const struct hr_sim_member *member)
-{
-    uint32_t node = (uint32_t)(member - sim->members), nodes = sim->options->shape.nodes;
-    bool has_witness = false;
-    for (uint32_t i = member->region * nodes; i < (member->region + 1) * nodes; i++) {
-        has_witness |= sim->members[i].has_copy;
-    }
-    return has_witness && !has_wrong_files(sim) && !member->is_refused &&
-           find_action(sim, member->has_copy ? HR_STRIKE_RESHARD : HR_STRIKE_WIPE_RESHARD, node) != NULL;
-}
-
-bool hr_sim_operator_is_done(const struct hr_sim *sim)
-{
-    return sim->ops->is_done && !has_wrong_files(sim);
-}
-
-bool hr_sim_operator_disturbs(const struct hr_sim *sim, uint32_t region)
-{
-    const struct hr_sim_operator *ops = sim->ops;
-    if (ops == NULL) {
-        return false;
-    }
-    uint32_t place =
-        ops->waits_at.kind == HR_SIM_PLACE_NODE ? sim->members[ops->waits_at.index].region : ops->waits_at.index;
-    return !ops->regions[region].runs || (ops->waits_for != NOTHING && ops->waits_for != ADOPTION && place == region);
 }
 
 /* --- nodes --- */

@@ -2,7 +2,11 @@
  *
  * A node's work takes time, during which it stands still as in a pause (sim_pause.c). Then it reads all that has come
  * meanwhile, which is its next round of work. So its answers are as late as its own bounds let them become. */
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/faults/sim_overload.h"
+
+#include "chaos/sim/cluster/sim_requests.h"
+#include "chaos/sim/judges/sim_shedding.h"
+#include "chaos/sim/state/sim_procedures.h"
 
 /* Reading or writing a request or a packet is this much cheaper than sending, executing or coordinating a call. */
 #define READS_PER_CALL 16
@@ -15,23 +19,6 @@
 
 /* After a longer round, two nodes may not have heard each other for half a second. */
 #define ROUND_NS_ALIVE (200 * HR_NS_PER_MS)
-
-#define COPIED_NS HR_NS_PER_S /* after the flush interval */
-
-enum hr_err hr_sim_overload_init(struct hr_sim *sim)
-{
-    bool has_overload = false;
-    for (uint32_t i = 0; i < sim->schedule->count; i++) {
-        has_overload |= sim->schedule->all[i].strike == HR_STRIKE_OVERLOAD;
-    }
-    if (!has_overload) {
-        return HR_OK;
-    }
-    sim->exhausted =
-        hr_exhausted_new(&(struct hr_exhausted_config){sim->universe, sim->checker, sim->options->shape.regions,
-                                                       hr_sim_epoch(sim), sim->options->flush_interval_ns + COPIED_NS});
-    return sim->exhausted != NULL ? HR_OK : HR_E_MEMORY;
-}
 
 /* --- speed --- */
 
@@ -116,19 +103,4 @@ void hr_sim_flood(struct hr_sim *sim, uint32_t node)
 
     const hr_ns mean_ns = HR_NS_PER_S / (hr_ns)(FLOOD_PER_CALL * member->speed.calls_per_s);
     hr_sim_put(sim, sim->at + 1 + hr_random_wait(&sim->waits, &sim->rng, mean_ns), HR_SIM_FLOOD, node, 0);
-}
-
-/* --- the judge --- */
-
-void hr_sim_judge_exhausted(struct hr_sim *sim, const struct hr_bounds_query *query)
-{
-    if (sim->exhausted == NULL) {
-        return;
-    }
-    for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
-        if (strike != HR_STRIKE_OVERLOAD && sim->outcome->strikes[strike] > 0) {
-            hr_exhausted_excuse(sim->exhausted);
-        }
-    }
-    hr_exhausted_answer(sim->exhausted, query, &sim->told, hr_sim_clock_error(sim, query->region));
 }

@@ -3,10 +3,13 @@
  * A real worker goes on at any point of its loop. It may run its overdue timers before it reads the answers that they
  * wait for, and it reads one connection after another, not in the order of arrival. So after a short pause the seed
  * orders these steps. After a long one the node reads all packets, then runs its timers, and then reads requests. */
+#include "chaos/sim/faults/sim_pause.h"
+
 #include <stdlib.h>
 #include <string.h>
 
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/cluster/sim_client.h"
+#include "chaos/sim/cluster/sim_nodes.h"
 #include "chaos/world/starve.h"
 
 #define ANY_SENDER UINT32_MAX
@@ -32,14 +35,6 @@ void hr_sim_hold_packet(struct hr_sim *sim, const struct hr_sim_packet *packet)
     held->at = copy;
     held->bytes = bytes.bytes;
     held->from = packet->from;
-}
-
-void hr_sim_drop_packets(struct hr_sim_member *member)
-{
-    for (uint32_t i = 0; i < member->packet_count; i++) {
-        free(member->packets[i].at);
-    }
-    member->packet_count = 0;
 }
 
 static void read_packets(struct hr_sim *sim, struct hr_sim_member *member, uint32_t from)

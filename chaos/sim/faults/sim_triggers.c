@@ -1,6 +1,7 @@
 /* Begins the faults that wait for a message of a transfer (struct hr_trigger). When one strikes, its line in the run's
  * own schedule becomes an ordinary one, with that time and node. So no checker has a rule for triggers. */
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/faults/sim_triggers.h"
+
 #include "gossip/message/envelope.h"
 #include "region/transfer/handover_message.h"
 

@@ -1,33 +1,14 @@
-/* Feeds the exact account of quotas (chaos/check/balance.h) for as long as no fault may lose a count, and audits it at
- * the end of the run. */
+/* Feeds the exact account of quotas (chaos/check/balance.h) for as long as no fault may lose a count. */
+#include "chaos/sim/judges/sim_balance.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/state/sim_procedures.h"
 #include "limiter/decide/part.h"
 #include "limiter/memory/accounts.h"
 #include "region/global/loose/exchange.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
-
-#define CLOCKS_APART_S 10
-#define RECOVERS_NS (12 * HR_NS_PER_S) /* from a cut between regions, or from the operator's last step */
-#define AUDITS 4
-#define AUDIT_NS (700 * HR_NS_PER_MS)
-#define PEEKS_MAX (HR_SIM_CALLS_MAX / 2)
-#define PEEKS_AT_ONCE 64 /* more would exceed what a node coordinates at a time */
-#define PEEKS_APART_NS (20 * HR_NS_PER_MS)
-
-enum hr_err hr_sim_balance_init(struct hr_sim *sim)
-{
-    const struct hr_sim_options *options = sim->options;
-    int64_t first_s = hr_sim_epoch(sim) / HR_NS_PER_S;
-    sim->apart_at = -RECOVERS_NS;
-    sim->balance = hr_balance_new(
-        &(struct hr_balance_config){sim->universe, sim->checker, options->shape.regions, first_s - CLOCKS_APART_S,
-                                    first_s + options->lasts_ns / HR_NS_PER_S + CLOCKS_APART_S});
-    hr_sim_put(sim, options->lasts_ns - (AUDITS + 1) * AUDIT_NS, HR_SIM_BALANCE, 0, 0);
-    return sim->balance != NULL ? HR_OK : HR_E_MEMORY;
-}
 
 static bool is_between_regions(const struct hr_sim *sim, const struct hr_striking *fault)
 {
@@ -73,9 +54,9 @@ static bool had_edits_since(const struct hr_sim *sim, uint32_t region, enum hr_e
 
 static bool were_apart(const struct hr_sim *sim, hr_ns since)
 {
-    bool were = since - sim->apart_at < RECOVERS_NS;
+    bool were = since - sim->apart_at < HR_SIM_BALANCE_RECOVERS_NS;
     for (uint32_t i = 0; i < sim->options->shape.regions; i++) {
-        were |= had_edits_since(sim, i, HR_EDIT_LOWER, since - RECOVERS_NS);
+        were |= had_edits_since(sim, i, HR_EDIT_LOWER, since - HR_SIM_BALANCE_RECOVERS_NS);
     }
     return were;
 }
@@ -89,7 +70,7 @@ void hr_sim_check_sides(struct hr_sim *sim)
     for (const struct hr_sim_member *member = sim->members; member < sim->members + sim->node_count; member++) {
         const struct hr_loose_status status =
             hr_loose_status(member->is_held || member->is_isolated ? NULL : hr_core_loose(member->node.core));
-        if (status.is_active && sim->at - member->reconnected_at >= RECOVERS_NS) {
+        if (status.is_active && sim->at - member->reconnected_at >= HR_SIM_BALANCE_RECOVERS_NS) {
             hr_checker_note(sim->checker, HR_CHECK_LOOSE_SERVES, status.share_ppm == HR_PPM, sim->at,
                             "%s divides loose caps as in a partition, although all regions are connected",
                             member->name);
@@ -206,43 +187,5 @@ void hr_sim_note_loans(struct hr_sim *sim, uint32_t lost)
                 hr_balance_note_loan(sim->balance, i, member->region, lost, net_loan(keeper, id, k));
             }
         }
-    }
-}
-
-static void begin_audit(struct hr_sim *sim, uint32_t running, uint32_t done)
-{
-    const struct hr_sim_shape shape = sim->options->shape;
-    for (uint32_t i = 0, peeks = 0; i < sim->universe->shape_count && peeks < PEEKS_MAX; i++) {
-        if (!hr_balance_expect_peek(sim->balance, &sim->universe->shapes[i])) {
-            continue;
-        }
-        const struct hr_limit *lacking = hr_balance_find_short(sim->balance, &sim->universe->shapes[i]);
-        for (uint32_t region = 0; region < shape.regions; region++) {
-            uint32_t node = region * shape.nodes + peeks % shape.nodes;
-            hr_ns in = peeks / PEEKS_AT_ONCE * PEEKS_APART_NS;
-            if ((running >> region & 1) != 0) {
-                hr_sim_peek(sim, node, i, HR_CHECK_HEALS, in, true);
-            }
-            if ((running >> region & 1) != 0 && lacking != NULL && done == 1) {
-                hr_sim_ask_for_all(sim, node, i, lacking);
-            }
-        }
-        peeks++;
-    }
-}
-
-void hr_sim_balance_audit(struct hr_sim *sim, uint32_t done)
-{
-    uint32_t running = 0;
-    if (sim->balance == NULL || !hr_sim_operator_is_done(sim) || sim->at - sim->struck_at < RECOVERS_NS) {
-        return;
-    }
-    for (uint32_t i = 0; i < sim->options->shape.regions; i++) {
-        running |= (uint32_t)hr_sim_region_runs(sim, i) << i;
-    }
-    sim->outcome->counts.audited = hr_balance_end_audit(sim->balance, running, done == AUDITS, sim->at);
-    if (done < AUDITS) {
-        begin_audit(sim, running, done);
-        hr_sim_put(sim, sim->at + AUDIT_NS, HR_SIM_BALANCE, 0, done + 1);
     }
 }

@@ -1,5 +1,7 @@
 /* Passes the simulated clients' decisions to the central limiter. */
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/judges/sim_central.h"
+
+#include "chaos/sim/state/sim_query.h"
 
 #define COUNTERS_MIN 500000 /* leases and blocks of logs get a sixteenth of it */
 

@@ -1,9 +1,9 @@
 /* Looks into the nodes for what answers cannot show of hot counters: how many units are in blocks, which the checkers
  * must allow for; and whether the owner accounts for all that a holder may still spend. */
+#include "chaos/sim/judges/sim_hot.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
-
-#include "chaos/sim/state/sim_state.h"
 
 /* Other regions of a loose cap hear within this time that a block came back. */
 #define RETURN_HEARD_NS (6 * HR_NS_PER_S)

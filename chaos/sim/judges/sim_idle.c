@@ -1,5 +1,8 @@
 /* The invariant `goes-idle`. After the audit the cluster runs on, until no node has worked (idle.h) for QUIET_NS. */
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/judges/sim_idle.h"
+
+#include "chaos/sim/judges/sim_recovery.h"
+#include "chaos/sim/state/sim_procedures.h"
 
 #define QUIET_NS (5 * HR_NS_PER_S)
 

@@ -1,9 +1,16 @@
 /* Tells the ledger (chaos/check/ledger.h) of the calls, and of what the faults do to the cluster. */
+#include "chaos/sim/judges/sim_ledger.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/minmax.h"
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/judges/sim_steps.h"
+#include "chaos/sim/judges/sim_stored.h"
+#include "chaos/sim/judges/sim_watch.h"
+#include "chaos/sim/state/sim_procedures.h"
+#include "chaos/sim/state/sim_query.h"
+#include "chaos/sim/state/sim_struck.h"
 #include "limiter/memory/estimates.h"
 #include "region/view/succession.h"
 

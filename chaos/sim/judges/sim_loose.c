@@ -1,8 +1,13 @@
 /* Tells the checker of loose caps what the faults have done to the cluster. */
+#include "chaos/sim/judges/sim_loose.h"
+
 #include <string.h>
 
+#include "chaos/sim/judges/sim_ledger.h"
+#include "chaos/sim/judges/sim_watch.h"
 #include "chaos/sim/plan/region_faults.h"
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/state/sim_procedures.h"
+#include "chaos/sim/state/sim_struck.h"
 #include "region/global/loose/peers.h"
 
 #define NOTICES_CUT_NS (2400 * HR_NS_PER_MS)

@@ -1,9 +1,10 @@
 /* The invariants of recovery: some time after the last fault, the cluster is as a healthy one. That also holds between
  * two faults. The schedule and the operator's steps alone decide when that time has come. */
+#include "chaos/sim/judges/sim_recovery.h"
+
 #include <inttypes.h>
 
 #include "chaos/sim/state/node_problems.h"
-#include "chaos/sim/state/sim_state.h"
 #include "region/global/loose/exchange.h"
 #include "rpc/msgpack/pairs.h"
 

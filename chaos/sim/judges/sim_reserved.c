@@ -1,6 +1,8 @@
 /* Tells chaos/check/reserved.h of admissions and usage, and of the events that docs/reference/guarantees.md excludes.
  */
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/judges/sim_reserved.h"
+
+#include "chaos/sim/judges/sim_watch.h"
 
 #define REGION_TIME_NS HR_NS_PER_S /* a node knows its region's time to within this */
 #define DRIFT_PART 1000            /* no clock drifts faster */

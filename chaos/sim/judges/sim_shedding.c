@@ -4,7 +4,7 @@
  * - The fault `overload`.
  * - A backlog: more requests wait at a node than its smallest call window holds. That needs a cause, which is a fault
  *   that holds requests up, or a rate that a healthy node cannot carry. */
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/judges/sim_shedding.h"
 
 /* After the fault, the queues drain, and the heaviest keys get their share back within a second. */
 #define FLOOD_DRAINS_NS (2 * HR_NS_PER_S)

@@ -1,7 +1,9 @@
 /* Finds the steps of wall clocks that a region's time may have followed (region/ownership/clocks.h). Through all other
  * steps the checkers go by the true time. */
+#include "chaos/sim/judges/sim_steps.h"
+
 #include "base/minmax.h"
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/state/sim_procedures.h"
 
 #define HELD_NS (10 * HR_NS_PER_S) /* a larger step of a region's time waits for other regions */
 #define TRANSIT_NS HR_NS_PER_S     /* by which a clock seems to be behind when its reading arrives */

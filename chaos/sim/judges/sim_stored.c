@@ -1,7 +1,7 @@
 /* Tells chaos/check/stored.h of the calls, and of when the cluster is calm. What it skips follows from the schedule. */
-#include <inttypes.h>
+#include "chaos/sim/judges/sim_stored.h"
 
-#include "chaos/sim/state/sim_state.h"
+#include <inttypes.h>
 
 #define SETTLES_NS (12 * HR_NS_PER_S)   /* after a fault or a step of the operator, until all counters are merged */
 #define COMMITS_NS (500 * HR_NS_PER_MS) /* beyond the flush interval, on a healthy disk */

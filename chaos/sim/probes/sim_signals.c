@@ -1,7 +1,11 @@
 /* Drives the breaker and the gauge of the built-in limits, which no rule reads, and checks `signals-agree`. In each
  * round a region gets some reports, spread over its nodes and workers, and a new value of the gauge. A little later all
  * its workers must show both, and before the next round both must have expired. */
-#include "chaos/sim/state/sim_state.h"
+#include "chaos/sim/probes/sim_signals.h"
+
+#include "chaos/sim/cluster/sim_nodes.h"
+#include "chaos/sim/cluster/sim_requests.h"
+#include "chaos/sim/judges/sim_regions.h"
 
 #define BREAKER "chaos-errors"
 #define GAUGE "chaos-load"

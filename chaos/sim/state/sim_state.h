@@ -1,5 +1,5 @@
-/* Sim state: what the files of the simulator share: sim.c has the clock and the events, sim_faults.c makes the
- * cluster's condition follow the schedule, sim_client.c asks and judges the answers. Nobody else includes this. */
+/* Sim state: the data of a run, which all layers of the simulator share, and its queue of events. Nobody else includes
+ * this. */
 #ifndef HR_CHAOS_SIM_STATE_SIM_STATE_H
 #define HR_CHAOS_SIM_STATE_SIM_STATE_H
 
@@ -14,9 +14,10 @@
 #include "chaos/check/stored.h"
 #include "chaos/sim/plan/limit_edits.h"
 #include "chaos/sim/plan/load.h"
-#include "chaos/sim/sim.h"
+#include "chaos/sim/plan/options.h"
 #include "chaos/sim/state/idle.h"
 #include "chaos/sim/state/node.h"
+#include "chaos/sim/state/outcome.h"
 #include "chaos/sim/state/routes.h"
 #include "chaos/world/clock.h"
 #include "chaos/world/contacts.h"
@@ -81,8 +82,13 @@ struct hr_sim_query {
     } override;
 };
 
+#define HR_SIM_ANSWER_BYTES_MAX (64U << 10)
+
 /* A client asks so often more. */
 #define HR_SIM_TRIES_MAX 3
+
+/* Answers to requests with an id are kept for 60 s. Clients give up well before, so that no answer is ever in doubt. */
+#define HR_SIM_GIVES_UP_NS (30 * HR_NS_PER_S)
 
 /* What a request with an id was answered first. */
 struct hr_first_answer {
@@ -417,203 +423,7 @@ static inline uint32_t hr_sim_domain(const struct hr_sim *sim, uint32_t node)
     return node;
 }
 
-/* sim.c */
 void hr_sim_put(struct hr_sim *sim, hr_ns at, enum hr_sim_kind kind, uint32_t who, uint64_t what);
-/* What a node does when it has been given something, at that time of its clocks. */
-void hr_sim_turn(struct hr_sim *sim, uint32_t node, struct hr_now now);
-void hr_sim_start(struct hr_sim *sim, uint32_t node);
-void hr_sim_crash(struct hr_sim *sim, uint32_t node);
-void hr_sim_leave(struct hr_sim *sim, uint32_t node);
-/* Ends a clean stop at once, in any phase. */
-void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node);
 bool hr_sim_takes_calls(const struct hr_sim_member *member); /* it runs, is not paused, and has not closed its doors */
-void hr_sim_wake(struct hr_sim *sim, uint32_t node);         /* its timers, and a turn */
-void hr_sim_wipe(struct hr_sim *sim, uint32_t node);         /* empties the store of a node that is down */
-
-/* sim_pause.c */
-void hr_sim_hold_packet(struct hr_sim *sim, const struct hr_sim_packet *packet); /* for a node that is paused */
-void hr_sim_drop_packets(struct hr_sim_member *member);
-void hr_sim_resume(struct hr_sim *sim, uint32_t node);
-
-/* sim_overload.c */
-HR_MUST enum hr_err hr_sim_overload_init(struct hr_sim *sim);
-void hr_sim_set_speed(struct hr_sim *sim, uint32_t node, uint64_t calls_per_s); /* of each worker; 0: unlimited */
-void hr_sim_spend_time(struct hr_sim *sim); /* after each event, if the run has an overload */
-void hr_sim_flood(struct hr_sim *sim, uint32_t node);
-void hr_sim_judge_exhausted(struct hr_sim *sim, const struct hr_bounds_query *query); /* the decision is in sim->told */
-
-/* sim_operator.c */
-HR_MUST enum hr_err hr_sim_operator_init(struct hr_sim *sim);
-void hr_sim_operator_deinit(struct hr_sim *sim);
-void hr_sim_operator_begin(struct hr_sim *sim, const struct hr_striking *action);
-void hr_sim_operator_turn(struct hr_sim *sim);
-void hr_sim_operator_recover(struct hr_sim *sim, uint32_t fault); /* also in a run without other actions */
-bool hr_sim_operator_is_done(const struct hr_sim *sim);           /* no step is left, and no file is wrong */
-bool hr_sim_had_edit(const struct hr_sim *sim, uint32_t region, enum hr_edit edit, hr_ns since); /* at any node */
-void hr_sim_note_edits(struct hr_sim *sim, const struct hr_sim_member *member); /* before its limits change */
-bool hr_sim_starts_resharded(const struct hr_sim *sim, const struct hr_sim_member *member);
-
-/* These also work without an operator. */
-bool hr_sim_is_restoring(const struct hr_sim *sim, uint32_t region);      /* from its backup until that is merged */
-bool hr_sim_operator_disturbs(const struct hr_sim *sim, uint32_t region); /* a node is stopped, or not ready yet */
-bool hr_sim_had_small_pools(const struct hr_sim *sim, const struct hr_bounds_query *query);
-bool hr_sim_region_runs(const struct hr_sim *sim, uint32_t region);
-uint32_t hr_sim_serving_region(const struct hr_sim *sim, uint32_t region); /* where its clients' requests go */
-bool hr_sim_had_wrong_file(const struct hr_sim *sim, const struct hr_bounds_query *query); /* for a limit of it */
-
-/* sim_limits.c: only with an operator */
-HR_MUST enum hr_err hr_sim_limits_start(struct hr_sim *sim, struct hr_sim_member *member); /* starts its node too */
-void hr_sim_limits_reload(struct hr_sim *sim, struct hr_sim_member *member, enum hr_edit edit);
-void hr_sim_limits_apply(struct hr_sim *sim, struct hr_sim_member *member, const struct hr_limit_record *change);
-
-/* Puts (HR_EDIT_LOWER) or deletes (HR_EDIT_DROP) the limits of that edit, and reverts all others. False: the node has
- * them so already. */
-bool hr_sim_limits_overrule(struct hr_sim *sim, struct hr_sim_member *member, enum hr_edit edit);
-
-/* sim_backup.c: begin with HR_BACKUP_READ or HR_BACKUP_RESTORE, and take turns until one returns true */
-void hr_sim_backup_begin(struct hr_sim_backup *backup, enum hr_backup_op op);
-bool hr_sim_backup_turn(struct hr_sim *sim, struct hr_sim_backup *backup, struct hr_sim_member *console);
-
-/* sim_balance.c */
-HR_MUST enum hr_err hr_sim_balance_init(struct hr_sim *sim);
-void hr_sim_balance_watch(struct hr_sim *sim);
-void hr_sim_balance_note(struct hr_sim *sim, enum hr_loose_event event, const struct hr_bounds_query *query);
-void hr_sim_check_sides(struct hr_sim *sim);
-void hr_sim_check_room(struct hr_sim *sim, const struct hr_sim_member *member);      /* one that is up */
-void hr_sim_identify_quotas(struct hr_sim *sim, const struct hr_sim_member *member); /* one with the unedited limits */
-void hr_sim_note_loans(struct hr_sim *sim, uint32_t lost);
-void hr_sim_balance_audit(struct hr_sim *sim, uint32_t done);
-
-/* sim_ledger.c */
-HR_MUST enum hr_err hr_sim_ledger_init(struct hr_sim *sim);
-void hr_sim_ledger_deinit(struct hr_sim *sim);
-enum hr_ledger_trouble hr_sim_trouble_of(enum hr_sim_fault_kind strike);
-void hr_sim_ledger_watch(struct hr_sim *sim);
-void hr_sim_ledger_begin_boot(struct hr_sim *sim, uint32_t node); /* just after it has read its store */
-void hr_sim_ledger_end_boot(struct hr_sim *sim, uint32_t node);   /* just before it stops or crashes */
-void hr_sim_ledger_wipe(struct hr_sim *sim, uint32_t node);       /* just before its store is wiped */
-bool hr_sim_has_only_stops(const struct hr_sim *sim);             /* nothing worse has happened anywhere lately */
-struct hr_ledger_finding hr_sim_ledger_note(struct hr_sim *sim, enum hr_loose_event event,
-                                            const struct hr_bounds_query *query);
-void hr_sim_ledger_release(struct hr_sim *sim, enum hr_loose_event event, const struct hr_sim_query *ask);
-
-/* sim_steps.c: around each change of the faults, and every second */
-void hr_sim_watch_steps(struct hr_sim *sim);
-
-/* sim_audit.c: after the run */
-void hr_sim_audit_ledger(struct hr_sim *sim, uint32_t shape);
-void hr_sim_judge_usage(struct hr_sim *sim, const struct hr_sim_query *ask, const struct hr_span *result); /* or NULL */
-
-/* sim_idle.c: after the audit. True: run on until `ends_at`, and ask again. False: `goes-idle` is judged. */
-bool hr_sim_await_idle(struct hr_sim *sim, hr_ns audited_at);
-
-/* sim_shedding.c: for each request of a flood, each that a node reads, and each answer, whose `fault` is NULL unless it
- * is an error */
-void hr_sim_note_flood(struct hr_sim *sim, uint32_t region);
-void hr_sim_note_request(struct hr_sim *sim, struct hr_sim_member *member);
-void hr_sim_judge_shedding(struct hr_sim *sim, const struct hr_sim_query *ask, const struct hr_fault *fault);
-
-/* sim_recovery.c */
-void hr_sim_judge_recovered_answer(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_span result,
-                                   const struct hr_fault *fault); /* likewise; an error has no result */
-void hr_sim_note_route(struct hr_sim *sim, struct hr_sim_member *sender, struct hr_span packet);
-hr_ns hr_sim_recovered_at(const struct hr_sim *sim); /* from when on the nodes are judged, if no fault follows */
-void hr_sim_watch_recovery(struct hr_sim *sim);      /* every second */
-void hr_sim_end_recovery(struct hr_sim *sim);        /* last: judges the nodes, or counts that as skipped */
-
-/* sim_faults.c */
-HR_MUST enum hr_err hr_sim_faults_init(struct hr_sim *sim);
-void hr_sim_strike(struct hr_sim *sim, uint32_t index, bool begins);
-void hr_sim_return(struct hr_sim *sim, uint32_t node);
-void hr_sim_apply_faults(struct hr_sim *sim); /* after the operator has held, released or isolated a node */
-void hr_sim_note_regions(struct hr_sim *sim); /* before and after anything changes for a region */
-
-/* True if nothing has struck the region since then, nor lately before. */
-bool hr_sim_was_calm(const struct hr_sim *sim, uint32_t region, hr_ns since);
-
-/* True if the fault strikes a node of the region, or a link within it. */
-bool hr_sim_strikes_region(const struct hr_sim *sim, const struct hr_striking *striking, uint32_t region);
-
-/* How many faults strike nodes of a region, or links within it; wide: more than one, or one that strikes several. */
-uint32_t hr_sim_faults_of(const struct hr_sim *sim, uint32_t region, bool *ret_is_wide);
-
-/* sim_client.c */
-HR_MUST enum hr_err hr_sim_clients_init(struct hr_sim *sim);
-void hr_sim_clients_deinit(struct hr_sim *sim);
-void hr_sim_arrive(struct hr_sim *sim, uint32_t region, uint32_t shape);
-void hr_sim_ask(struct hr_sim *sim, uint32_t slot);
-void hr_sim_send(struct hr_sim *sim, const struct hr_sim_query *ask, uint32_t region, hr_ns in); /* to any node of it */
-struct hr_bounds_query hr_sim_query_of(const struct hr_sim *sim, const struct hr_sim_query *ask);
-void hr_sim_take_answers(struct hr_sim *sim, uint32_t node, struct hr_now now);
-void hr_sim_lose_asks(struct hr_sim *sim, uint32_t node); /* the node died */
-bool hr_sim_owes_answers(struct hr_sim *sim, uint32_t node);
-void hr_sim_resume_asks(struct hr_sim *sim, uint32_t node); /* it goes on after a pause */
-void hr_sim_audit(struct hr_sim *sim, uint32_t node, enum hr_check check, uint32_t shapes);
-void hr_sim_peek(struct hr_sim *sim, uint32_t node, uint32_t shape, enum hr_check check, hr_ns in, bool is_joint);
-void hr_sim_ask_for_all(struct hr_sim *sim, uint32_t node, uint32_t shape, const struct hr_limit *limit);
-void hr_sim_watch_asks(struct hr_sim *sim);
-
-/* sim_adjust.c */
-void hr_sim_adjustments_deinit(struct hr_sim *sim);
-void hr_sim_plan_adjustment(struct hr_sim *sim, const struct hr_sim_query *check); /* whose decision is in sim->told */
-void hr_sim_name_limits(const struct hr_sim *sim, const struct hr_shape *part, struct hr_params *params);
-void hr_sim_adjustment_params(const struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_params *ret_params);
-void hr_sim_begin_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask);
-void hr_sim_end_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask,
-                           const struct hr_span *result); /* or NULL */
-
-/* sim_reserved.c: after the ledger has heard of the call */
-hr_ns hr_sim_clock_error(const struct hr_sim *sim, uint32_t region); /* of its time, at most */
-void hr_sim_reserved_admit(struct hr_sim *sim, const struct hr_bounds_query *query);
-void hr_sim_reserved_usage(struct hr_sim *sim, const struct hr_bounds_query *query, const struct hr_sim_touch *touch,
-                           uint64_t used);
-
-/* sim_stored.c */
-HR_MUST enum hr_err hr_sim_stored_init(struct hr_sim *sim);
-void hr_sim_stored_watch(struct hr_sim *sim);
-void hr_sim_stored_note(struct hr_sim *sim, enum hr_loose_event event, const struct hr_bounds_query *query);
-bool hr_sim_is_silent(const struct hr_sim *sim, const struct hr_shape *shape); /* its client does not ask now */
-
-/* sim_triggers.c: for each packet that reaches a running node */
-void hr_sim_watch_transfers(struct hr_sim *sim, const struct hr_sim_packet *packet);
-
-/* sim_signals.c */
-void hr_sim_drive_signals(struct hr_sim *sim, bool is_mid_round);
-
-/* sim_overrides.c */
-HR_MUST enum hr_err hr_sim_overrides_init(struct hr_sim *sim);
-void hr_sim_drive_overrides(struct hr_sim *sim);
-void hr_sim_restore_overrides(struct hr_sim *sim, uint32_t node);               /* as it starts */
-void hr_sim_judge_override(struct hr_sim *sim, const struct hr_sim_query *ask); /* the decision is in sim->told */
-void hr_sim_check_overrides(struct hr_sim *sim);                                /* 30 s after the faults */
-
-/* sim_central.c: the decision is in sim->told */
-struct hr_central *hr_sim_central_new(const struct hr_sim *sim);
-void hr_sim_compare_unanswered(struct hr_sim *sim, const struct hr_sim_query *ask);
-void hr_sim_compare(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_ledger_finding *finding);
-void hr_sim_compare_adjustment(struct hr_sim *sim, const struct hr_sim_query *ask);
-void hr_sim_compare_release(struct hr_sim *sim, const struct hr_sim_query *ask);
-
-/* sim_loose.c: these do nothing without a loose cap */
-HR_MUST enum hr_err hr_sim_loose_init(struct hr_sim *sim);
-void hr_sim_loose_watch(struct hr_sim *sim);
-void hr_sim_loose_note(struct hr_sim *sim, enum hr_loose_event event, const struct hr_bounds_query *query);
-
-/* sim_hot.c */
-HR_MUST enum hr_err hr_sim_hot_init(struct hr_sim *sim);
-void hr_sim_note_hot(struct hr_sim *sim, const struct hr_bounds_query *query); /* before the checkers hear of it */
-void hr_sim_watch_blocks(struct hr_sim *sim);
-
-/* sim_watch.c: what a cluster's nodes know of each other */
-void hr_sim_watch(struct hr_sim *sim);
-void hr_sim_watch_owners(struct hr_sim *sim);
-void hr_sim_watch_region(struct hr_sim *sim, uint32_t region);    /* its condition, for the bounds */
-hr_ns hr_sim_safe_until(const struct hr_sim *sim, uint32_t node); /* all that it spent before is saved; 0: it is down */
-void hr_sim_check_healed(struct hr_sim *sim);
-struct hr_bounds_marks hr_sim_marks(void *user, uint32_t region);
-void hr_sim_put_map_entry(struct hr_sim *sim, uint32_t node);
-void hr_sim_take_map_entries(struct hr_sim *sim, uint32_t node);
-void hr_sim_forget_map_entries(struct hr_sim *sim, struct hr_sim_place place); /* its stores are gone */
-HR_MUST enum hr_err hr_sim_restore_map_entries(struct hr_sim *sim, uint32_t node);
 
 #endif
