@@ -5,7 +5,7 @@
 #include "chaos/cmd/cmd_chaos.h"
 #include "chaos/live/scenario.h"
 #include "chaos/sim/plan/schedule.h"
-#include "node/text/value_text.h"
+#include "node/text/json_stream.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom-chaos list [--json]\n"
@@ -85,53 +85,60 @@ static void print_defects(void)
 
 /* --- as JSON --- */
 
-static void print_named(bool is_first, const char *name, const char *about)
+static void begin_named(const char *name, const char *about, struct hr_json *json)
 {
-    (void)printf("%s{\"name\":\"%s\",\"about\":", is_first ? "" : ",", name); /* names are ours, and plain */
-    hr_text_print_json(stdout, hr_span_of(about));
+    hr_json_begin_object(json);
+    hr_json_string(json, "name", name);
+    hr_json_string(json, "about", about);
 }
 
-static void print_scenarios_json(void)
+static void print_scenarios_json(struct hr_json *json)
 {
     static struct hr_scenario scenario;
     struct hr_problem problem;
+    hr_json_begin_array_at(json, "scenarios");
     for (uint32_t i = 0; i < hr_scenario_count; i++) {
         bool is_read = hr_scenario_parse(hr_scenarios[i].text, hr_scenarios[i].name, &scenario, &problem);
-        print_named(i == 0, hr_scenarios[i].name, is_read ? scenario.about : problem.what);
-        (void)putchar('}');
+        begin_named(hr_scenarios[i].name, is_read ? scenario.about : problem.what, json);
+        hr_json_end_object(json);
     }
+    hr_json_end_array(json);
 }
 
-static void print_strikes_json(void)
+static void print_strikes_json(struct hr_json *json)
 {
+    hr_json_begin_array_at(json, "faults");
     for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         const struct hr_strike_form *form = &hr_strike_forms[strike];
-        print_named(strike == 0, form->name, form->text);
-        (void)printf(",\"places\":%u", form->places);
+        begin_named(form->name, form->text, json);
+        hr_json_whole(json, "places", form->places);
         if (form->unit[0] != '\0') {
-            (void)printf(",\"unit\":\"%s\"", form->unit);
+            hr_json_string(json, "unit", form->unit);
         }
-        (void)putchar('}');
+        hr_json_end_object(json);
     }
+    hr_json_end_array(json);
 }
 
-static void print_checks_json(void)
+static void print_checks_json(struct hr_json *json)
 {
+    hr_json_begin_array_at(json, "invariants");
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
-        print_named(check == 0, hr_check_forms[check].name, hr_check_forms[check].text);
-        (void)putchar('}');
+        begin_named(hr_check_forms[check].name, hr_check_forms[check].text, json);
+        hr_json_end_object(json);
     }
+    hr_json_end_array(json);
 }
 
 static void print_json(void)
 {
-    (void)fputs("{\"scenarios\":[", stdout);
-    print_scenarios_json();
-    (void)fputs("],\"faults\":[", stdout);
-    print_strikes_json();
-    (void)fputs("],\"invariants\":[", stdout);
-    print_checks_json();
-    (void)puts("]}");
+    struct hr_json stream = hr_json_stream(stdout), *json = &stream;
+    hr_json_begin_object(json);
+    print_scenarios_json(json);
+    print_strikes_json(json);
+    print_checks_json(json);
+    hr_json_end_object(json);
+    hr_json_end_line(json);
 }
 
 static void print(void)

@@ -8,7 +8,7 @@
 #include "chaos/report/comparison.h"
 #include "chaos/report/results_jansson.h"
 #include "chaos/report/sim_text.h"
-#include "node/text/value_text.h"
+#include "node/text/json_stream.h"
 
 static const struct hr_help help = {
     .before = "usage: headroom-chaos report [--json] [FILE...]\n"
@@ -146,79 +146,93 @@ static void print(const struct hr_results *results)
 
 /* --- as JSON --- */
 
-static void print_text(const char *key, const char *text)
+static void print_comparison_json(uint64_t wrongly_admitted, uint64_t wrongly_denied, struct hr_json *json)
 {
-    (void)printf("\"%s\":", key);
-    hr_text_print_json(stdout, hr_span_of(text));
+    hr_json_begin_object_at(json, "central");
+    hr_json_whole(json, "wrongly_admitted", wrongly_admitted);
+    hr_json_whole(json, "wrongly_denied", wrongly_denied);
+    hr_json_end_object(json);
 }
 
-static void print_comparison_json(uint64_t wrongly_admitted, uint64_t wrongly_denied)
+static void print_verdicts_json(const struct hr_results *results, struct hr_json *json)
 {
-    (void)printf(",\"central\":{\"wrongly_admitted\":%" PRIu64 ",\"wrongly_denied\":%" PRIu64 "}", wrongly_admitted,
-                 wrongly_denied);
-}
-
-static void print_sims_json(const struct hr_results *results)
-{
-    (void)printf("{\"clusters\":%" PRIu64 ",\"failed\":%" PRIu64 ",\"seconds\":%" PRIu64 ",\"asked\":%" PRIu64
-                 ",\"admitted\":%" PRIu64 ",\"denied\":%" PRIu64 ",\"refused\":%" PRIu64 ",\"lost\":%" PRIu64
-                 ",\"crashes\":%" PRIu64 ",\"faults\":{",
-                 results->sims, results->sims_failed, results->seconds, results->asked, results->admitted,
-                 results->denied, results->refused, results->lost, results->crashes);
-    for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
-        (void)printf("%s\"%s\":%" PRIu64, strike > 0 ? "," : "", hr_strike_forms[strike].name,
-                     results->strikes[strike]);
-    }
-    (void)fputs("},\"invariants\":[", stdout);
+    hr_json_begin_array_at(json, "invariants");
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
-        (void)printf("%s{\"name\":\"%s\",\"checked\":%" PRIu64 ",\"violated\":%" PRIu64 "}", check > 0 ? "," : "",
-                     hr_check_forms[check].name, results->checked[check], results->violated[check]);
+        hr_json_begin_object(json);
+        hr_json_string(json, "name", hr_check_forms[check].name);
+        hr_json_whole(json, "checked", results->checked[check]);
+        hr_json_whole(json, "violated", results->violated[check]);
+        hr_json_end_object(json);
     }
-    (void)fputs("],\"failures\":[", stdout);
+    hr_json_end_array(json);
+    hr_json_begin_array_at(json, "failures");
     for (uint32_t i = 0; i < results->failure_count; i++) {
-        (void)printf("%s{\"check\":\"%s\",", i > 0 ? "," : "", results->failures[i].check);
-        print_text("command", results->failures[i].command);
-        (void)putchar('}');
+        hr_json_begin_object(json);
+        hr_json_string(json, "check", results->failures[i].check);
+        hr_json_string(json, "command", results->failures[i].command);
+        hr_json_end_object(json);
     }
-    (void)putchar(']');
-    print_comparison_json(results->wrongly_admitted, results->wrongly_denied);
-    (void)putchar(',');
-    hr_findings_print_limits_json(&(struct hr_findings){.central = &results->central, .phases = hr_phase_names},
-                                  stdout);
-    (void)putchar('}');
+    hr_json_end_array(json);
 }
 
-static void print_scenario_json(const struct hr_results_scenario *scenario)
+static void print_sims_json(const struct hr_results *results, struct hr_json *json)
 {
-    (void)putchar('{');
-    print_text("scenario", scenario->name);
-    if (scenario->is_compared) {
-        print_comparison_json(scenario->wrongly_admitted, scenario->wrongly_denied);
+    hr_json_begin_object_at(json, "sim");
+    hr_json_whole(json, "clusters", results->sims);
+    hr_json_whole(json, "failed", results->sims_failed);
+    hr_json_whole(json, "seconds", results->seconds);
+    hr_json_whole(json, "asked", results->asked);
+    hr_json_whole(json, "admitted", results->admitted);
+    hr_json_whole(json, "denied", results->denied);
+    hr_json_whole(json, "refused", results->refused);
+    hr_json_whole(json, "lost", results->lost);
+    hr_json_whole(json, "crashes", results->crashes);
+    hr_json_begin_object_at(json, "faults");
+    for (enum hr_sim_fault_kind strike = 0; strike < HR_STRIKE_COUNT; strike++) {
+        hr_json_whole(json, hr_strike_forms[strike].name, results->strikes[strike]);
     }
-    (void)fputs(",\"checks\":[", stdout);
+    hr_json_end_object(json);
+    print_verdicts_json(results, json);
+    print_comparison_json(results->wrongly_admitted, results->wrongly_denied, json);
+    hr_findings_print_limits_json(&(struct hr_findings){.central = &results->central, .phases = hr_phase_names}, json);
+    hr_json_end_object(json);
+}
+
+static void print_scenario_json(const struct hr_results_scenario *scenario, struct hr_json *json)
+{
+    hr_json_begin_object(json);
+    hr_json_string(json, "scenario", scenario->name);
+    if (scenario->is_compared) {
+        print_comparison_json(scenario->wrongly_admitted, scenario->wrongly_denied, json);
+    }
+    hr_json_begin_array_at(json, "checks");
     for (uint32_t i = 0; i < scenario->check_count; i++) {
         const struct hr_results_check *check = &scenario->checks[i];
-        (void)fputs(i > 0 ? ",{" : "{", stdout);
-        print_text("check", check->name);
-        (void)putchar(',');
-        print_text("bound", check->bound);
-        (void)putchar(',');
-        print_text("measured", check->measured);
-        (void)printf(",\"held\":%s}", check->is_held ? "true" : "false");
+        hr_json_begin_object(json);
+        hr_json_string(json, "check", check->name);
+        hr_json_string(json, "bound", check->bound);
+        hr_json_string(json, "measured", check->measured);
+        hr_json_bool(json, "held", check->is_held);
+        hr_json_end_object(json);
     }
-    (void)printf("],\"held\":%s}", scenario->is_held ? "true" : "false");
+    hr_json_end_array(json);
+    hr_json_bool(json, "held", scenario->is_held);
+    hr_json_end_object(json);
 }
 
 static void print_json(const struct hr_results *results)
 {
-    (void)fputs("{\"sim\":", stdout);
-    print_sims_json(results);
-    (void)fputs(",\"run\":[", stdout);
+    struct hr_json stream = hr_json_stream(stdout), *json = &stream;
+    hr_json_begin_object(json);
+    print_sims_json(results, json);
+    hr_json_begin_array_at(json, "run");
     for (uint32_t i = 0; i < results->scenario_count; i++) {
-        (void)fputs(i > 0 ? "," : "", stdout);
-        print_scenario_json(&results->scenarios[i]);
+        print_scenario_json(&results->scenarios[i], json);
     }
-    (void)printf("],\"held\":%s}\n", hr_results_held(results) ? "true" : "false");
+    hr_json_end_array(json);
+    hr_json_bool(json, "held", hr_results_held(results));
+    hr_json_end_object(json);
+    hr_json_end_line(json);
 }
 
 int hr_chaos_report(int argc, char **argv)

@@ -31,6 +31,7 @@
 #include "cli/local/local_run.h"
 #include "node/net/clock.h"
 #include "rpc/api/params.h"
+#include "rpc/msgpack/json_writer.h"
 
 /* The last phase is called `after` here. */
 extern const char *const hr_run_phase_names[HR_PHASE_COUNT];
@@ -217,7 +218,7 @@ struct hr_caveats hr_run_caveats(const struct hr_run *run);
 bool hr_run_is_incomplete(const struct hr_run *run); /* it has an untested limit or a caveat */
 void hr_run_print(const struct hr_run *run);
 void hr_run_print_json(const struct hr_run *run);
-void hr_run_print_checks_json(const struct hr_run *run, FILE *out); /* its members "checks" and "held" */
+void hr_run_print_checks_json(const struct hr_run *run, struct hr_json *json); /* its members "checks" and "held" */
 
 /* (run_html.c) As a page. */
 void hr_run_print_html(const struct hr_run *run, FILE *out);

@@ -6,7 +6,6 @@
 #include "base/minmax.h"
 #include "base/u128.h"
 #include "limiter/policy/placement.h"
-#include "node/text/value_text.h"
 
 #define LIST_BYTES_MAX 320 /* leaves room for the sentence before it */
 #define CELL_BYTES HR_PERCENT_TEXT_BYTES
@@ -364,59 +363,78 @@ void hr_findings_print_charts(const struct hr_findings *findings, const struct h
 
 /* --- JSON --- */
 
-static void print_json_fields(const struct hr_comparison *row, FILE *out)
+static void print_json_fields(const struct hr_comparison *row, struct hr_json *json)
 {
-    (void)fprintf(out,
-                  "\"decided\":%" PRIu64 ",\"admitted\":%" PRIu64 ",\"central_admitted\":%" PRIu64
-                  ",\"wrongly_admitted\":%" PRIu64 ",\"wrongly_denied\":%" PRIu64 ",\"denied_under_85\":%" PRIu64,
-                  row->decided, row->admitted, row->central_admitted, row->wrongly_admitted, row->wrongly_denied,
-                  row->denied_under_85);
-    (void)fprintf(out, ",\"unanswered\":%" PRIu64, row->unanswered);
+    hr_json_whole(json, "decided", row->decided);
+    hr_json_whole(json, "admitted", row->admitted);
+    hr_json_whole(json, "central_admitted", row->central_admitted);
+    hr_json_whole(json, "wrongly_admitted", row->wrongly_admitted);
+    hr_json_whole(json, "wrongly_denied", row->wrongly_denied);
+    hr_json_whole(json, "denied_under_85", row->denied_under_85);
+    hr_json_whole(json, "unanswered", row->unanswered);
 }
 
-static void print_json_phases(const struct hr_findings *findings, const struct hr_comparison *phases, FILE *out)
+static void print_json_phases(const struct hr_findings *findings, const struct hr_comparison *phases,
+                              struct hr_json *json)
 {
     const struct hr_comparison total = hr_comparison_total(phases);
-    const char *separator = "";
-    print_json_fields(&total, out);
-    (void)fputs(",\"phases\":[", out);
+    print_json_fields(&total, json);
+    hr_json_begin_array_at(json, "phases");
     for (enum hr_phase phase = 0; phase < HR_PHASE_COUNT; phase++) {
         if (phases[phase].decided + phases[phase].unanswered > 0) {
-            (void)fprintf(out, "%s{\"phase\":\"%s\",", separator, findings->phases[phase]);
-            print_json_fields(&phases[phase], out);
-            (void)fputc('}', out);
-            separator = ",";
+            hr_json_begin_object(json);
+            hr_json_string(json, "phase", findings->phases[phase]);
+            print_json_fields(&phases[phase], json);
+            hr_json_end_object(json);
         }
     }
-    (void)fputc(']', out);
+    hr_json_end_array(json);
 }
 
-void hr_findings_print_limits_json(const struct hr_findings *findings, FILE *out)
+void hr_findings_print_limits_json(const struct hr_findings *findings, struct hr_json *json)
 {
-    (void)fputs("\"limits\":[", out);
+    hr_json_begin_array_at(json, "limits");
     for (uint32_t i = 0; i < findings->central->limit_count; i++) {
-        (void)fprintf(out, "%s{\"limit\":\"%s\",\"algorithm\":\"%s\",\"exhausted\":%s,", i > 0 ? "," : "",
-                      findings->central->limits[i].name, hr_algorithm_name(findings->central->limits[i].algorithm),
-                      findings->central->limits[i].was_exhausted ? "true" : "false");
-        (void)fputs(findings->central->limits[i].is_shadow ? "\"shadow\":true," : "", out);
-        (void)fputs(findings->central->limits[i].is_unshared ? "\"shared\":false," : "", out);
-        (void)fputs(findings->central->limits[i].is_untested ? "\"untested\":true," : "", out);
-        print_json_phases(findings, findings->central->limits[i].phases, out);
-        (void)fputc('}', out);
+        const struct hr_limit_comparison *limit = &findings->central->limits[i];
+        hr_json_begin_object(json);
+        hr_json_string(json, "limit", limit->name);
+        hr_json_string(json, "algorithm", hr_algorithm_name(limit->algorithm));
+        hr_json_bool(json, "exhausted", limit->was_exhausted);
+        if (limit->is_shadow) {
+            hr_json_bool(json, "shadow", true);
+        }
+        if (limit->is_unshared) {
+            hr_json_bool(json, "shared", false);
+        }
+        if (limit->is_untested) {
+            hr_json_bool(json, "untested", true);
+        }
+        print_json_phases(findings, limit->phases, json);
+        hr_json_end_object(json);
     }
-    (void)fputc(']', out);
+    hr_json_end_array(json);
 }
 
-void hr_findings_print_json(const struct hr_findings *findings, FILE *out)
+void hr_findings_print_json(const struct hr_findings *findings, struct hr_json *json)
 {
-    (void)fputs("\"not_checked\":[", out);
+    hr_json_begin_array_at(json, "not_checked");
     for (uint32_t i = 0; i < findings->gaps.count; i++) {
-        (void)fputs(i > 0 ? "," : "", out);
-        hr_text_print_json(out, hr_span_of(findings->gaps.texts[i]));
+        hr_json_string(json, NULL, findings->gaps.texts[i]);
     }
-    (void)fputs("],\"central\":{", out);
-    print_json_phases(findings, findings->central->all, out);
-    (void)fputc(',', out);
-    hr_findings_print_limits_json(findings, out);
-    (void)fputc('}', out);
+    hr_json_end_array(json);
+    hr_json_begin_object_at(json, "central");
+    print_json_phases(findings, findings->central->all, json);
+    hr_findings_print_limits_json(findings, json);
+    hr_json_end_object(json);
+}
+
+void hr_latency_print_json(const struct hr_histogram *latency, const char *key, struct hr_json *json)
+{
+    hr_json_begin_object_at(json, key);
+    hr_json_whole(json, "count", latency->count);
+    hr_json_whole(json, "p50", hr_histogram_quantile(latency, 500) / 1000);
+    hr_json_whole(json, "p99", hr_histogram_quantile(latency, 990) / 1000);
+    hr_json_whole(json, "p999", hr_histogram_quantile(latency, 999) / 1000);
+    hr_json_whole(json, "max", latency->max_ns / 1000);
+    hr_json_end_object(json);
 }

@@ -8,10 +8,12 @@
 
 #include <stdio.h>
 
+#include "base/histogram.h"
 #include "chaos/check/central.h"
 #include "chaos/load/traffic.h"
 #include "chaos/report/page.h"
 #include "node/config/limits/limits.h"
+#include "rpc/msgpack/json_writer.h"
 
 struct hr_findings {
     const struct hr_comparisons *central;
@@ -56,9 +58,12 @@ void hr_findings_print_charts(const struct hr_findings *findings, const struct h
                               bool is_standalone, const struct hr_page_axis *axis, FILE *out);
 
 /* The members "not_checked" and "central" of a JSON object. */
-void hr_findings_print_json(const struct hr_findings *findings, FILE *out);
+void hr_findings_print_json(const struct hr_findings *findings, struct hr_json *json);
 
 /* The member "limits" of "central". */
-void hr_findings_print_limits_json(const struct hr_findings *findings, FILE *out);
+void hr_findings_print_limits_json(const struct hr_findings *findings, struct hr_json *json);
+
+/* An object with the count, and quantiles in microseconds. */
+void hr_latency_print_json(const struct hr_histogram *latency, const char *key, struct hr_json *json);
 
 #endif

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "chaos/live/run.h"
-#include "node/text/value_text.h"
+#include "node/text/json_stream.h"
 
 void hr_run_strike_title(const struct hr_run *run, const struct hr_strike_plan *strike,
                          char ret_title[HR_RUN_TITLE_BYTES])
@@ -151,63 +151,68 @@ void hr_run_print(const struct hr_run *run)
     }
 }
 
-static void print_phase_json(const struct hr_run *run, const struct hr_run_phase *phase)
+static void print_phase_json(const struct hr_run *run, const struct hr_run_phase *phase, struct hr_json *json)
 {
-    (void)printf("{\"phase\":\"%s\",\"from_ms\":%lld,\"to_ms\":%lld,\"regions\":[", phase->name,
-                 (long long)(phase->from / HR_NS_PER_MS), (long long)(phase->to / HR_NS_PER_MS));
+    hr_json_begin_object(json);
+    hr_json_string(json, "phase", phase->name);
+    hr_json_signed(json, "from_ms", phase->from / HR_NS_PER_MS);
+    hr_json_signed(json, "to_ms", phase->to / HR_NS_PER_MS);
+    hr_json_begin_array_at(json, "regions");
     for (uint32_t region = 0; region < run->local.plan.region_count; region++) {
         const struct hr_run_slot *slot = &phase->regions[region];
-        (void)printf("%s{\"region\":\"%s\",\"offered\":%u,\"admitted\":%u,\"denied\":%u,\"no_answer\":%u,"
-                     "\"degraded\":%u}",
-                     region == 0 ? "" : ",", run->local.plan.regions[region], slot->offered, slot->admitted,
-                     slot->denied, hr_run_unanswered(slot), slot->degraded);
+        hr_json_begin_object(json);
+        hr_json_string(json, "region", run->local.plan.regions[region]);
+        hr_json_whole(json, "offered", slot->offered);
+        hr_json_whole(json, "admitted", slot->admitted);
+        hr_json_whole(json, "denied", slot->denied);
+        hr_json_whole(json, "no_answer", hr_run_unanswered(slot));
+        hr_json_whole(json, "degraded", slot->degraded);
+        hr_json_end_object(json);
     }
-    const struct hr_histogram *latency = phase->latency;
-    (void)printf("],\"admitted\":%llu", (unsigned long long)phase->admitted);
+    hr_json_end_array(json);
+    hr_json_whole(json, "admitted", phase->admitted);
     if (hr_run_has_cap(run)) {
-        (void)printf(",\"cap\":%llu", (unsigned long long)phase->bound);
+        hr_json_whole(json, "cap", phase->bound);
     }
-    (void)printf(",\"latency_us\":{\"count\":%llu,\"p50\":%llu,\"p99\":%llu,"
-                 "\"p999\":%llu,\"max\":%llu}}",
-
-                 (unsigned long long)latency->count, (unsigned long long)hr_histogram_quantile(latency, 500) / 1000,
-                 (unsigned long long)hr_histogram_quantile(latency, 990) / 1000,
-                 (unsigned long long)hr_histogram_quantile(latency, 999) / 1000,
-                 (unsigned long long)latency->max_ns / 1000);
+    hr_latency_print_json(phase->latency, "latency_us", json);
+    hr_json_end_object(json);
 }
 
-void hr_run_print_checks_json(const struct hr_run *run, FILE *out)
+void hr_run_print_checks_json(const struct hr_run *run, struct hr_json *json)
 {
-    (void)fputs("\"checks\":[", out);
+    hr_json_begin_array_at(json, "checks");
     for (uint32_t i = 0; i < run->check_count; i++) {
         const struct hr_run_check *check = &run->checks[i];
-        (void)fprintf(out, "%s{\"check\":\"%s\",\"bound\":\"%s\",\"measured\":\"%s\",\"held\":%s", i == 0 ? "" : ",",
-                      check->name, check->bound, check->measured, check->is_held ? "true" : "false");
+        hr_json_begin_object(json);
+        hr_json_string(json, "check", check->name);
+        hr_json_string(json, "bound", check->bound);
+        hr_json_string(json, "measured", check->measured);
+        hr_json_bool(json, "held", check->is_held);
         if (check->example[0] != '\0') {
-            (void)fputs(",\"example\":", out);
-            hr_text_print_json(out, hr_span_of(check->example));
+            hr_json_string(json, "example", check->example);
         }
-        (void)fputc('}', out);
+        hr_json_end_object(json);
     }
-    (void)fprintf(out, "],\"held\":%s", hr_run_has_held(run) ? "true" : "false");
+    hr_json_end_array(json);
+    hr_json_bool(json, "held", hr_run_has_held(run));
 }
 
 void hr_run_print_json(const struct hr_run *run)
 {
+    struct hr_json stream = hr_json_stream(stdout), *json = &stream;
     struct hr_findings findings;
-    (void)fputs("{\"scenario\":", stdout);
-    hr_text_print_json(stdout, hr_span_of(run->scenario.name));
-    (void)fputs(",\"command\":", stdout);
-    hr_text_print_json(stdout, hr_span_of(run->command));
-    (void)fputs(",\"phases\":[", stdout);
-    for (uint32_t i = 0; i < run->phase_count; i++) {
-        (void)fputs(i == 0 ? "" : ",", stdout);
-        print_phase_json(run, &run->phases[i]);
-    }
-    (void)fputs("],", stdout);
     hr_run_find(run, &findings);
-    hr_findings_print_json(&findings, stdout);
-    (void)putchar(',');
-    hr_run_print_checks_json(run, stdout);
-    (void)puts("}");
+
+    hr_json_begin_object(json);
+    hr_json_string(json, "scenario", run->scenario.name);
+    hr_json_string(json, "command", run->command);
+    hr_json_begin_array_at(json, "phases");
+    for (uint32_t i = 0; i < run->phase_count; i++) {
+        print_phase_json(run, &run->phases[i], json);
+    }
+    hr_json_end_array(json);
+    hr_findings_print_json(&findings, json);
+    hr_run_print_checks_json(run, json);
+    hr_json_end_object(json);
+    hr_json_end_line(json);
 }

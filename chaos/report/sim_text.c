@@ -3,8 +3,8 @@
 #include <inttypes.h>
 
 #include "chaos/check/variants.h"
+#include "node/text/json_stream.h"
 #include "node/text/time_text.h"
-#include "node/text/value_text.h"
 
 #define MS(ns) ((ns) / HR_NS_PER_MS)
 
@@ -229,134 +229,168 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
 
 /* --- JSON --- */
 
-static void json_verdict(const struct hr_check_form *form, const struct hr_verdict *verdict, FILE *out)
+static void json_verdict(const struct hr_check_form *form, const struct hr_verdict *verdict, struct hr_json *json)
 {
-    (void)fprintf(out, "{\"name\":\"%s\",\"checked\":%" PRIu64 ",\"violated\":%" PRIu64 ",\"skipped\":%" PRIu64,
-                  form->name, verdict->checked, verdict->violated, verdict->skipped);
+    hr_json_begin_object(json);
+    hr_json_string(json, "name", form->name);
+    hr_json_whole(json, "checked", verdict->checked);
+    hr_json_whole(json, "violated", verdict->violated);
+    hr_json_whole(json, "skipped", verdict->skipped);
     if (verdict->violated > 0) {
-        (void)fprintf(out, ",\"first_ms\":%" PRId64 ",\"first\":", MS(verdict->first_at));
-        hr_text_print_json(out, hr_span_of(verdict->first));
+        hr_json_signed(json, "first_ms", MS(verdict->first_at));
+        hr_json_string(json, "first", verdict->first);
     }
-    (void)fputc('}', out);
+    hr_json_end_object(json);
 }
 
-static void json_verdicts(const struct hr_sim_outcome *outcome, FILE *out)
+static void json_judged(const struct hr_sim_judged *answers, const char *key, struct hr_json *json)
 {
-    const struct hr_sim_counts *counts = &outcome->counts;
-    (void)fputs("\"invariants\":[", out);
+    hr_json_begin_object_at(json, key);
+    hr_json_whole(json, "judged", answers->judged);
+    hr_json_whole(json, "skipped", answers->skipped);
+    hr_json_end_object(json);
+}
+
+static void json_verdicts(const struct hr_sim_outcome *outcome, struct hr_json *json)
+{
+    hr_json_begin_array_at(json, "invariants");
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
-        (void)fputs(check > 0 ? "," : "", out);
-        json_verdict(&hr_check_forms[check], &outcome->verdicts[check], out);
+        json_verdict(&hr_check_forms[check], &outcome->verdicts[check], json);
     }
-    (void)fprintf(out,
-                  "],\"admissions\":{\"judged\":%" PRIu64 ",\"skipped\":%" PRIu64 "},\"denials\":{\"judged\":%" PRIu64
-                  ",\"skipped\":%" PRIu64 "}",
-                  counts->admissions.judged, counts->admissions.skipped, counts->denials.judged,
-                  counts->denials.skipped);
+    hr_json_end_array(json);
+    json_judged(&outcome->counts.admissions, "admissions", json);
+    json_judged(&outcome->counts.denials, "denials", json);
 }
 
-static void json_usage(const struct hr_bill_tally *usage, FILE *out)
+static void json_usage(const struct hr_bill_tally *usage, struct hr_json *json)
 {
-    (void)fputs(",\"usage\":{", out);
+    hr_json_begin_object_at(json, "usage");
     for (enum hr_accuracy accuracy = 0; accuracy < HR_BILL_CLASSES; accuracy++) {
         const struct hr_bill_tally_class *one = &usage->classes[accuracy];
-        (void)fprintf(out, "%s\"%s\":{\"figures\":%" PRIu64 ",\"units\":%" PRIu64 ",\"units_wrong\":%" PRIu64 "}",
-                      accuracy > 0 ? "," : "", hr_accuracy_name(accuracy), one->figures, one->units, one->units_wrong);
+        hr_json_begin_object_at(json, hr_accuracy_name(accuracy));
+        hr_json_whole(json, "figures", one->figures);
+        hr_json_whole(json, "units", one->units);
+        hr_json_whole(json, "units_wrong", one->units_wrong);
+        hr_json_end_object(json);
     }
-    (void)fputc('}', out);
+    hr_json_end_object(json);
 }
 
-static void json_strikes(const struct hr_sim_told *told, FILE *out)
+static void json_strike(const struct hr_striking *striking, struct hr_sim_shape shape, struct hr_json *json)
 {
-    (void)fputs(",\"faults\":[", out);
+    const struct hr_strike_form *form = &hr_strike_forms[striking->strike];
+    char place[HR_SIM_PLACE_BYTES_MAX];
+    hr_json_begin_object(json);
+    hr_json_signed(json, "from_ms", MS(striking->from));
+    hr_json_signed(json, "until_ms", MS(striking->until));
+    hr_json_string(json, "kind", form->name);
+    hr_json_begin_array_at(json, "places");
+    for (uint32_t k = 0; k < form->places; k++) {
+        hr_sim_place_print(striking->places[k], shape, place);
+        hr_json_string(json, NULL, place);
+    }
+    hr_json_end_array(json);
+    if (form->unit[0] != '\0') {
+        hr_json_signed(json, "number", striking->number);
+        hr_json_string(json, "unit", form->unit);
+    }
+    if (hr_striking_has_trigger(striking)) {
+        hr_json_begin_object_at(json, "on");
+        hr_json_string(json, "transfer", hr_transfer_names[striking->trigger.transfer]);
+        hr_json_whole(json, "message", striking->trigger.message);
+        hr_json_string(json, "end", striking->trigger.strikes_sender ? "sender" : "receiver");
+        hr_json_end_object(json);
+    }
+    hr_json_end_object(json);
+}
+
+static void json_strikes(const struct hr_sim_told *told, struct hr_json *json)
+{
+    hr_json_begin_array_at(json, "faults");
     for (uint32_t i = 0; i < told->schedule->count; i++) {
-        const struct hr_striking *striking = &told->schedule->all[i];
-        const struct hr_strike_form *form = &hr_strike_forms[striking->strike];
-        char place[HR_SIM_PLACE_BYTES_MAX];
-        (void)fprintf(out, "%s{\"from_ms\":%" PRId64 ",\"until_ms\":%" PRId64 ",\"kind\":\"%s\",\"places\":[",
-                      i > 0 ? "," : "", MS(striking->from), MS(striking->until), form->name);
-        for (uint32_t k = 0; k < form->places; k++) {
-            hr_sim_place_print(striking->places[k], told->options->shape, place);
-            (void)fprintf(out, "%s\"%s\"", k > 0 ? "," : "", place);
-        }
-        (void)fputc(']', out);
-        if (form->unit[0] != '\0') {
-            (void)fprintf(out, ",\"number\":%" PRId64 ",\"unit\":\"%s\"", striking->number, form->unit);
-        }
-        if (hr_striking_has_trigger(striking)) {
-            (void)fprintf(out, ",\"on\":{\"transfer\":\"%s\",\"message\":%u,\"end\":\"%s\"}",
-                          hr_transfer_names[striking->trigger.transfer], striking->trigger.message,
-                          striking->trigger.strikes_sender ? "sender" : "receiver");
-        }
-        (void)fputc('}', out);
+        json_strike(&told->schedule->all[i], told->options->shape, json);
     }
-    (void)fprintf(out, "],\"triggered\":%u,\"untriggered\":%u", told->outcome->triggered.count,
-                  told->outcome->untriggered);
+    hr_json_end_array(json);
+    hr_json_whole(json, "triggered", told->outcome->triggered.count);
+    hr_json_whole(json, "untriggered", told->outcome->untriggered);
 }
 
-static void json_timelines(const struct hr_sim_told *told, FILE *out)
+static void json_timelines(const struct hr_sim_told *told, struct hr_json *json)
 {
-    (void)fprintf(out, ",\"slot_ms\":%" PRId64 ",\"timelines\":[", MS(told->options->lasts_ns / HR_SIM_SLOTS));
+    hr_json_signed(json, "slot_ms", MS(told->options->lasts_ns / HR_SIM_SLOTS));
+    hr_json_begin_array_at(json, "timelines");
     for (uint32_t i = 0; i < told->outcome->timeline_count; i++) {
         const struct hr_sim_timeline *timeline = &told->outcome->timelines[i];
-        const struct hr_limit *limit = &told->options->limits->limits[timeline->limit];
-        (void)fprintf(out, "%s{\"limit\":\"%.*s\",\"offered\":[", i > 0 ? "," : "", (int)limit->name.bytes,
-                      limit->name.at);
+        hr_json_begin_object(json);
+        hr_json_text(json, "limit", told->options->limits->limits[timeline->limit].name);
+        hr_json_begin_array_at(json, "offered");
         for (uint32_t slot = 0; slot < HR_SIM_SLOTS; slot++) {
-            (void)fprintf(out, "%s%" PRIu64, slot > 0 ? "," : "", timeline->slots[slot].offered);
+            hr_json_whole(json, NULL, timeline->slots[slot].offered);
         }
-        (void)fputs("],\"admitted\":[", out);
+        hr_json_end_array(json);
+        hr_json_begin_array_at(json, "admitted");
         for (uint32_t slot = 0; slot < HR_SIM_SLOTS; slot++) {
-            (void)fprintf(out, "%s%" PRIu64, slot > 0 ? "," : "", timeline->slots[slot].admitted);
+            hr_json_whole(json, NULL, timeline->slots[slot].admitted);
         }
-        (void)fputs("]}", out);
+        hr_json_end_array(json);
+        hr_json_end_object(json);
     }
-    (void)fputs("]", out);
+    hr_json_end_array(json);
 }
 
-static void json_latency(const struct hr_sim_outcome *outcome, FILE *out)
+static void json_latency(const struct hr_sim_outcome *outcome, struct hr_json *json)
 {
-    (void)fputs(",\"latency_us\":{", out);
+    hr_json_begin_object_at(json, "latency_us");
     for (enum hr_phase phase = 0; phase < HR_PHASE_COUNT; phase++) {
-        const struct hr_histogram *histogram = &outcome->latency[phase];
-        (void)fprintf(out,
-                      "%s\"%s\":{\"count\":%" PRIu64 ",\"p50\":%" PRIu64 ",\"p99\":%" PRIu64 ",\"p999\":%" PRIu64
-                      ",\"max\":%" PRIu64 "}",
-                      phase > 0 ? "," : "", hr_phase_names[phase], histogram->count,
-                      hr_histogram_quantile(histogram, 500) / 1000, hr_histogram_quantile(histogram, 990) / 1000,
-                      hr_histogram_quantile(histogram, 999) / 1000, histogram->max_ns / 1000);
+        hr_latency_print_json(&outcome->latency[phase], hr_phase_names[phase], json);
     }
-    (void)fputs("}", out);
+    hr_json_end_object(json);
+}
+
+static void json_counts(const struct hr_sim_outcome *outcome, struct hr_json *json)
+{
+    const struct hr_sim_counts *counts = &outcome->counts;
+    hr_json_whole(json, "asked", counts->asked);
+    hr_json_whole(json, "admitted", counts->admitted);
+    hr_json_whole(json, "denied", counts->denied);
+    hr_json_whole(json, "refused", counts->refused);
+    hr_json_whole(json, "lost", counts->lost);
+    hr_json_whole(json, "repeated", counts->repeated);
+    hr_json_whole(json, "waited", counts->waited);
+    hr_json_whole(json, "crashes", counts->crashes);
+    hr_json_whole(json, "fast_path", counts->fast_path);
+    hr_json_begin_object_at(json, "busiest_node");
+    hr_json_whole(json, "messages", outcome->busiest.messages);
+    hr_json_whole(json, "bytes", outcome->busiest.bytes);
+    hr_json_end_object(json);
 }
 
 void hr_sim_print_json(const struct hr_sim_told *told, FILE *out)
 {
     const struct hr_sim_options *options = told->options;
-    const struct hr_sim_counts *counts = &told->outcome->counts;
-    (void)fprintf(out,
-                  "{\"seed\":%" PRIu64 ",\"passed\":%s,\"trace\":\"%016" PRIx64 "\",\"regions\":%u,\"nodes\":%u"
-                  ",\"seconds\":%" PRId64 ",\"rps\":%u,\"limits\":",
-                  options->seed, told->outcome->first == HR_CHECK_COUNT ? "true" : "false", told->outcome->trace,
-                  options->shape.regions, options->shape.nodes, options->lasts_ns / HR_NS_PER_S, options->rps);
-    hr_text_print_json(out, hr_span_of(told->limits_name));
-    (void)fputs(",\"command\":", out);
-    hr_text_print_json(out, hr_span_of(told->command));
-    (void)fprintf(out,
-                  ",\"asked\":%" PRIu64 ",\"admitted\":%" PRIu64 ",\"denied\":%" PRIu64 ",\"refused\":%" PRIu64
-                  ",\"lost\":%" PRIu64 ",\"repeated\":%" PRIu64 ",\"waited\":%" PRIu64 ",\"crashes\":%" PRIu64 ",",
-                  counts->asked, counts->admitted, counts->denied, counts->refused, counts->lost, counts->repeated,
-                  counts->waited, counts->crashes);
-    (void)fprintf(out, "\"fast_path\":%" PRIu64 ",", counts->fast_path);
-    (void)fprintf(out, "\"busiest_node\":{\"messages\":%" PRIu64 ",\"bytes\":%" PRIu64 "},",
-                  told->outcome->busiest.messages, told->outcome->busiest.bytes);
+    struct hr_json stream = hr_json_stream(out), *json = &stream;
     struct hr_findings findings;
+    char trace[17];
     hr_sim_find(told, &findings);
-    hr_findings_print_json(&findings, out);
-    (void)fputc(',', out);
-    json_verdicts(told->outcome, out);
-    json_usage(&told->outcome->usage, out);
-    json_strikes(told, out);
-    json_timelines(told, out);
-    json_latency(told->outcome, out);
-    (void)fputs("}\n", out);
+    (void)snprintf(trace, sizeof(trace), "%016" PRIx64, told->outcome->trace);
+
+    hr_json_begin_object(json);
+    hr_json_whole(json, "seed", options->seed);
+    hr_json_bool(json, "passed", told->outcome->first == HR_CHECK_COUNT);
+    hr_json_string(json, "trace", trace);
+    hr_json_whole(json, "regions", options->shape.regions);
+    hr_json_whole(json, "nodes", options->shape.nodes);
+    hr_json_signed(json, "seconds", options->lasts_ns / HR_NS_PER_S);
+    hr_json_whole(json, "rps", options->rps);
+    hr_json_string(json, "limits", told->limits_name);
+    hr_json_string(json, "command", told->command);
+    json_counts(told->outcome, json);
+    hr_findings_print_json(&findings, json);
+    json_verdicts(told->outcome, json);
+    json_usage(&told->outcome->usage, json);
+    json_strikes(told, json);
+    json_timelines(told, json);
+    json_latency(told->outcome, json);
+    hr_json_end_object(json);
+    hr_json_end_line(json);
 }
