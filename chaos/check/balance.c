@@ -94,9 +94,10 @@ static struct sums sums_for(const struct account *account, uint32_t region)
     return sums;
 }
 
-static uint64_t slack_of(const struct hr_limit *limit)
+static uint64_t slack_of(const struct hr_balance *balance, const struct hr_limit *limit)
 {
-    return limit->rule.capacity * limit->slack_ppm / HR_PPM;
+    return hr_checker_widen(balance->config.checker, HR_EXCUSE_STRICT_SLACK,
+                            limit->rule.capacity * limit->slack_ppm / HR_PPM);
 }
 
 /* What lost regions had borrowed, and were using but had not spent. A region spends its base share first. Of an idle
@@ -128,7 +129,8 @@ static void check_admitted(struct hr_balance *balance, const struct hr_bounds_qu
     uint64_t spent =
         hr_limit_is_loose(limit) ? account->of[query->region].certain : sums_for(account, query->region).certain;
     hr_checker_note(balance->config.checker, HR_CHECK_COUNTS_KEPT,
-                    touch->cost == 0 || spent + touch->cost <= limit->rule.capacity + slack_of(limit), query->at,
+                    touch->cost == 0 || spent + touch->cost <= limit->rule.capacity + slack_of(balance, limit),
+                    query->at,
                     "%.*s, counter %u: region %s admitted a cost of %" PRIu64 " after %" PRIu64 " of %" PRIu64,
                     (int)limit->name.bytes, limit->name.at, touch->counter, hr_sim_region_name(query->region),
                     touch->cost, spent, limit->rule.capacity);
@@ -138,7 +140,8 @@ static void check_admitted(struct hr_balance *balance, const struct hr_bounds_qu
 static uint64_t taken_at_most(const struct hr_balance *balance, const struct hr_bounds_query *query, uint32_t counter)
 {
     const struct sums sums = sums_for(&balance->accounts[counter], query->region);
-    return sums.possible + sums.pending + sums.held + hr_query_in_blocks(query, counter);
+    return sums.possible + sums.pending + hr_checker_widen(balance->config.checker, HR_EXCUSE_HOLDS, sums.held) +
+           hr_checker_widen(balance->config.checker, HR_EXCUSE_HOT_LOOSE, hr_query_in_blocks(query, counter));
 }
 
 /* True if another limit of the request may have denied it too. That limit's sums include the request's cost. */
@@ -169,7 +172,7 @@ static void check_denied(struct hr_balance *balance, const struct hr_bounds_quer
         int64_t retry_after_ms = row != NULL ? row->retry_after_ms : decision->retry_after_ms;
         bool expects_loan = retry_after_ms >= 0 && retry_after_ms <= LOAN_MS_MAX;
         if (!expects_loan && row == NULL && may_another_deny(balance, query, touch)) {
-            hr_checker_skip(balance->config.checker, HR_CHECK_QUOTA_SERVES);
+            hr_checker_skip(balance->config.checker, HR_CHECK_QUOTA_SERVES, HR_EXCUSE_OTHER_DENIER);
             return;
         }
         hr_ns *since = &account->refused_since[query->region];
@@ -178,11 +181,15 @@ static void check_denied(struct hr_balance *balance, const struct hr_bounds_quer
         } else if (*since == 0) {
             *since = query->at;
         }
-        if (expects_loan || query->sent - *since < LOAN_NS || account->is_forfeited) {
+        if (hr_checker_waive(balance->config.checker,
+                             hr_excuse_if(expects_loan || query->sent - *since < LOAN_NS, HR_EXCUSE_STRICT_LOAN)) ||
+            hr_checker_waive(balance->config.checker, hr_excuse_if(account->is_forfeited, HR_EXCUSE_FORFEIT))) {
             return;
         }
-        left = minus(left, limit->rule.capacity * limit->reserve_ppm / HR_PPM + balance->config.regions);
-        left = minus(left, loans_in_use(account));
+        left =
+            minus(left, hr_checker_widen(balance->config.checker, HR_EXCUSE_STRICT_LOAN,
+                                         limit->rule.capacity * limit->reserve_ppm / HR_PPM + balance->config.regions));
+        left = minus(left, hr_checker_widen(balance->config.checker, HR_EXCUSE_LOST_LOANS, loans_in_use(account)));
     }
     hr_checker_note(balance->config.checker, HR_CHECK_QUOTA_SERVES, left < hr_max(touch->cost, UINT64_C(1)), query->at,
                     "%.*s, counter %u: region %s denied a cost of %" PRIu64 " with at least %" PRIu64 " of %" PRIu64
@@ -210,26 +217,34 @@ static void note_decision(struct hr_balance *balance, const struct hr_bounds_que
     struct sums *own = &account->of[query->region];
     bool has_others = query->shape->touch_count > 1 || query->shape->is_partial;
     bool was_slow = query->at - query->sent >= HR_CALL_DEADLINE_NS - HR_NS_PER_MS;
-    bool is_sure = !decision->degraded && !doubts.lacked_limit;
+    const enum hr_excuse doubt =
+        decision->degraded ? HR_EXCUSE_FALLBACK : hr_excuse_if(doubts.lacked_limit, HR_EXCUSE_OTHER_LIMITS);
     if (decision->degraded || (has_others && was_slow)) { /* an owner that was given up on may have charged it too */
-        own->possible += touch->cost;
+        own->possible +=
+            hr_checker_widen(balance->config.checker, hr_query_silence_excuse(query, decision), touch->cost);
     }
     if (decision->allowed) {
         account->refused_since[query->region] = 0;
         if (query->adjusts == HR_ADJUST_CHARGE) {
             account->debited_at = query->at;
         }
-        if (is_sure && account->debited_at < query->sent) {
+        if (!hr_checker_waive(balance->config.checker, doubt) &&
+            !hr_checker_waive(balance->config.checker,
+                              hr_excuse_if(account->debited_at >= query->sent, HR_EXCUSE_OVERLAP))) {
             check_admitted(balance, query, touch);
         }
         own->possible += touch->cost;
-        own->certain += is_sure ? touch->cost : 0;
+        own->certain += doubt == HR_EXCUSE_NONE ? touch->cost : 0;
         return;
     }
     bool is_own = hr_span_equal(decision->decided_by, account->limit->name);
     note_held(account, query, is_own ? 0 : touch->cost);
-    if (is_own && is_sure && !doubts.had_other_number &&
-        !(doubts.were_apart && account->limit->scope == HR_SCOPE_GLOBAL)) {
+    const enum hr_excuse excuse =
+        doubt != HR_EXCUSE_NONE ? doubt
+        : doubts.had_other_number
+            ? HR_EXCUSE_OTHER_LIMITS
+            : hr_excuse_if(doubts.were_apart && account->limit->scope == HR_SCOPE_GLOBAL, HR_EXCUSE_UNSETTLED);
+    if (is_own && !hr_checker_waive(balance->config.checker, excuse)) {
         check_denied(balance, query, touch, decision);
     }
 }
@@ -270,6 +285,8 @@ void hr_balance_note(struct hr_balance *balance, enum hr_loose_event event, cons
         }
         account->active_at = hr_query_is_credit(query) ? INT64_MAX : hr_max(account->active_at, query->at);
         if (hr_query_is_credit(query)) {
+            hr_checker_waive(balance->config.checker,
+                             hr_excuse_if(query->adjusts == HR_ADJUST_RESET, HR_EXCUSE_CREDIT));
             note_credit(account, event, query, touch->cost, event == HR_LOOSE_DECIDED && !decision->degraded);
             continue;
         }
@@ -283,14 +300,15 @@ void hr_balance_note(struct hr_balance *balance, enum hr_loose_event event, cons
             break;
         case HR_LOOSE_REPEATED:
             own->pending -= touch->cost;
-            own->possible += doubts.lacked_limit ? touch->cost : 0;
+            own->possible += hr_checker_widen(balance->config.checker, HR_EXCUSE_OTHER_LIMITS,
+                                              doubts.lacked_limit ? touch->cost : 0);
             break;
         case HR_LOOSE_SHED:
             own->pending -= touch->cost;
             break;
         case HR_LOOSE_LOST:
             own->pending -= touch->cost;
-            own->possible += touch->cost;
+            own->possible += hr_checker_widen(balance->config.checker, HR_EXCUSE_UNANSWERED, touch->cost);
             break;
         case HR_LOOSE_PEEKED:
             /* Units of a strict quota that move between two peeks would count twice, or not at all. */
@@ -306,6 +324,7 @@ void hr_balance_restart(struct hr_balance *balance)
 {
     for (uint32_t i = 0; i < balance->config.space->counter_count; i++) {
         for (uint32_t region = 0; region < balance->config.regions; region++) {
+            hr_checker_widen(balance->config.checker, HR_EXCUSE_DELETED, balance->accounts[i].of[region].certain);
             balance->accounts[i].of[region].certain = 0;
         }
     }
@@ -325,6 +344,7 @@ void hr_balance_lose_region(struct hr_balance *balance, uint32_t region, uint32_
     for (uint32_t i = 0; i < balance->config.space->counter_count; i++) {
         struct account *account = &balance->accounts[i];
         struct sums *own = &account->of[region];
+        hr_checker_widen(balance->config.checker, HR_EXCUSE_LOST_REGION, own->certain);
         if (account->limit != NULL && hr_limit_is_strict(account->limit)) {
             account->lost[region].share = account->limit->rule.capacity * share_ppm / HR_PPM + 1;
             account->lost[region].was_idle = account->active_at < calm_until - REPAID_NS;
@@ -377,8 +397,9 @@ static void check_left(struct hr_balance *balance, const struct account *account
 {
     const struct hr_limit *limit = account->limit;
     uint64_t quota = limit->rule.capacity;
-    bool holds = check == HR_CHECK_COUNTS_KEPT ? found->left <= minus(quota + slack_of(limit), found->sums.certain)
-                                               : found->left >= minus(quota, found->sums.possible);
+    bool holds = check == HR_CHECK_COUNTS_KEPT
+                     ? found->left <= minus(quota + slack_of(balance, limit), found->sums.certain)
+                     : found->left >= minus(quota, found->sums.possible);
     hr_checker_note(balance->config.checker, check, holds, found->at,
                     "%.*s, counter %td: %" PRIu64 " of %" PRIu64 " are left in %s, after %" PRIu64 " to %" PRIu64
                     " were spent",
@@ -400,9 +421,10 @@ static void audit(struct hr_balance *balance, struct account *account, uint32_t 
     if (hr_limit_is_strict(account->limit)) {
         check_left(balance, account, HR_CHECK_COUNTS_KEPT, &all);
         all.left = account->most_left = hr_max(account->most_left, all.left);
-        all.sums.possible += loans_in_use(account);
+        all.sums.possible += hr_checker_widen(balance->config.checker, HR_EXCUSE_LOST_LOANS, loans_in_use(account));
         account->is_short = all.left + all.sums.possible < account->limit->rule.capacity;
-        if (is_last && !account->is_forfeited) {
+        if (is_last &&
+            !hr_checker_waive(balance->config.checker, hr_excuse_if(account->is_forfeited, HR_EXCUSE_FORFEIT))) {
             check_left(balance, account, HR_CHECK_QUOTA_SERVES, &all);
         }
     }

@@ -324,8 +324,9 @@ void hr_bounds_ask(struct hr_bounds *bounds, const struct hr_bounds_query *query
 /* --- what is forgotten --- */
 
 /* What all regions have spent of it is less then by what only this one knows. */
-static void forget_all(struct hr_bounds *bounds, struct region *region, uint32_t counter)
+static void forget_all(struct hr_bounds *bounds, struct region *region, uint32_t counter, enum hr_excuse excuse)
 {
+    hr_checker_widen(bounds->config.checker, excuse, 1);
     region->bounds[counter].stray_refunds = region->bounds[counter].outage.deferred_refunds;
     hr_model_deinit(&bounds->world.bounds[counter].low, &bounds->low[bounds->config.universe->counter_limits[counter]]);
     hr_model_deinit(&region->bounds[counter].low, &bounds->low[bounds->config.universe->counter_limits[counter]]);
@@ -335,7 +336,7 @@ void hr_bounds_forget_memory(struct hr_bounds *bounds, uint32_t region)
 {
     for (uint32_t i = 0; i < bounds->config.universe->counter_count; i++) {
         if (limit_of(bounds, i)->durability == HR_MEMORY) {
-            forget_all(bounds, &bounds->regions[region], i);
+            forget_all(bounds, &bounds->regions[region], i, HR_EXCUSE_MEMORY_IN_STOP);
         }
     }
 }
@@ -343,7 +344,7 @@ void hr_bounds_forget_memory(struct hr_bounds *bounds, uint32_t region)
 void hr_bounds_lose_region(struct hr_bounds *bounds, uint32_t region)
 {
     for (uint32_t i = 0; i < bounds->config.universe->counter_count; i++) {
-        forget_all(bounds, &bounds->regions[region], i);
+        forget_all(bounds, &bounds->regions[region], i, HR_EXCUSE_LOST_REGION);
     }
 }
 
@@ -351,12 +352,14 @@ void hr_bounds_restart_counter(struct hr_bounds *bounds, uint32_t counter)
 {
     for (uint32_t i = 0; i < bounds->config.regions; i++) {
         bounds->regions[i].bounds[counter].outage = (struct outage_count){0};
-        forget_all(bounds, &bounds->regions[i], counter);
+        forget_all(bounds, &bounds->regions[i], counter, HR_EXCUSE_DELETED);
     }
 }
 
 void hr_bounds_drop_late_charges(struct hr_bounds *bounds, uint32_t region, uint32_t counter)
 {
+    hr_checker_widen(bounds->config.checker, HR_EXCUSE_DROPPED_CHARGE,
+                     bounds->regions[region].bounds[counter].outage.degraded);
     bounds->regions[region].bounds[counter].outage.degraded = 0;
 }
 
@@ -389,13 +392,15 @@ static void forgive(struct hr_bounds *bounds, struct region *region)
     for (uint32_t i = 0; i < universe->counter_count; i++) {
         enum hr_durability durability = limit_of(bounds, i)->durability;
         if (durability == HR_MEMORY || is_lost) {
-            forget_all(bounds, region, i);
+            forget_all(bounds, region, i, durability == HR_MEMORY ? HR_EXCUSE_MEMORY_IN_CRASH : HR_EXCUSE_BOTH_COPIES);
         }
     }
     for (uint32_t i = 0; i < region->charges.count; i++) {
         const struct charge *charge = charge_at(region, i);
         const struct hr_rule *rule = &bounds->low[universe->counter_limits[charge->counter]];
         if (is_unsafe(bounds, region, charge)) {
+            hr_checker_widen(bounds->config.checker, region->is_wide ? HR_EXCUSE_LOST_STANDBY : HR_EXCUSE_CRASH_FORGETS,
+                             charge->cost);
             hr_model_forgive(&region->bounds[charge->counter].low, rule, charge->cost, charge->lease);
             hr_model_forgive(&bounds->world.bounds[charge->counter].low, rule, charge->cost, charge->lease);
         }
@@ -523,15 +528,18 @@ static void end_outage(struct hr_bounds *bounds, struct region *region, hr_ns at
 {
     const struct hr_bounds_marks marks = marks_of(bounds, region);
     bool has_moved = marks.moves != region->outage.marks.moves;
-    for (uint32_t i = 0; region->outage.restarts == 0 && i < bounds->config.universe->counter_count; i++) {
+    for (uint32_t i = 0; i < bounds->config.universe->counter_count; i++) {
         const struct hr_limit *limit = limit_of(bounds, i);
         struct bound *bound = &region->bounds[i];
-        bool is_kept = !has_moved || (limit->durability == HR_RESERVED && !region->is_wide);
+        bool is_kept =
+            region->outage.restarts == 0 && (!has_moved || (limit->durability == HR_RESERVED && !region->is_wide));
         if (is_kept && limit->rule.algorithm == HR_QUOTA && count_periods(region, &limit->rule) == 1) {
             const struct hr_rule *low = &bounds->low[bounds->config.universe->counter_limits[i]];
             uint64_t units = hr_min(bound->outage.degraded, room_without_debt(bounds, region, i, at));
             enum hr_err err = hr_model_charge(&bound->low, low, units, steady(fast(at)), NO_LEASE);
             hr_assert(err == HR_OK); /* only lists allocate */
+        } else {
+            hr_checker_widen(bounds->config.checker, HR_EXCUSE_UNCERTAIN_COUNT, bound->outage.degraded);
         }
     }
 }
@@ -621,10 +629,13 @@ static bool fits_low(struct hr_bounds *bounds, const struct hr_bounds_query *que
     const struct region *region = &bounds->regions[query->region];
     const struct bound *bound = &region->bounds[touch->counter];
     struct hr_rule low = slackened(bounds, region, touch->limit, bound->span);
-    low.capacity += bound->stray_refunds;
+    hr_checker_widen(bounds->config.checker, HR_EXCUSE_COARSE_MODEL,
+                     low.capacity > limit_of(bounds, touch->counter)->rule.capacity);
+    low.capacity += hr_checker_widen(bounds->config.checker, HR_EXCUSE_STRAY_REFUND, bound->stray_refunds);
     if (is_bucket(&limit_of(bounds, touch->counter)->rule) && is_shared(bounds, limit_of(bounds, touch->counter))) {
+        /* Another region may return what has refilled here. */
         low.capacity +=
-            hr_query_in_blocks(query, touch->counter); /* another region may return what has refilled here */
+            hr_checker_widen(bounds->config.checker, HR_EXCUSE_HOT_LOOSE, hr_query_in_blocks(query, touch->counter));
     }
     return hr_model_fits(&bound->low, &low, cost, steady(fast(query->at)));
 }
@@ -650,12 +661,12 @@ static void judge_admitted(struct hr_bounds *bounds, const struct hr_bounds_quer
     const struct hr_limit *limit = &bounds->config.universe->limits->limits[touch->limit];
     uint64_t cost = touch->cost;
     if (region->bounds[touch->counter].debited_at >= query->sent) {
-        hr_checker_skip(bounds->config.checker, check_of(region, limit));
+        hr_checker_skip(bounds->config.checker, check_of(region, limit), HR_EXCUSE_OVERLAP);
         return;
     }
     bool fits = fits_low(bounds, query, touch, cost);
     if (!fits && marks_of(bounds, region).is_apart) {
-        hr_checker_skip(bounds->config.checker, check_of(region, limit));
+        hr_checker_skip(bounds->config.checker, check_of(region, limit), HR_EXCUSE_FOUNDED_TWICE);
         return;
     }
     fits = fits || (forgive_moved(bounds, query->region) && fits_low(bounds, query, touch, cost));
@@ -689,6 +700,7 @@ static enum hr_err charge_low(struct hr_bounds *bounds, const struct hr_bounds_q
     hr_ns at = is_bucket(low) ? query->at : query->sent;
     region->bounds[touch->counter].charged_at = query->at;
     if (may_be_credited(&region->bounds[touch->counter], query->sent)) {
+        hr_checker_widen(bounds->config.checker, HR_EXCUSE_CREDIT, touch->cost);
         return HR_OK;
     }
     enum hr_err err = hr_model_charge(&region->bounds[touch->counter].low, low, touch->cost, steady(fast(at)), lease);
@@ -732,7 +744,9 @@ static enum hr_err admitted_of_cap(struct hr_bounds *bounds, const struct hr_bou
         bound->span = span;
     }
     struct hr_rule low = slackened(bounds, &bounds->world, touch->limit, bound->span);
-    low.capacity += limit->rule.capacity * limit->slack_ppm / HR_PPM;
+    hr_checker_widen(bounds->config.checker, HR_EXCUSE_COARSE_MODEL, low.capacity > limit->rule.capacity);
+    low.capacity += hr_checker_widen(bounds->config.checker, HR_EXCUSE_STRICT_SLACK,
+                                     limit->rule.capacity * limit->slack_ppm / HR_PPM);
     bool fits = hr_model_fits(&bound->low, &low, touch->cost, now);
     if (!fits && (forgive_moved_anywhere(bounds) || rule->algorithm == HR_QUOTA)) {
         low.capacity = slackened(bounds, &bounds->world, touch->limit, bound->span).capacity +
@@ -773,7 +787,9 @@ static enum hr_err admitted(struct hr_bounds *bounds, const struct hr_bounds_que
     const struct hr_limit *limit = &bounds->config.universe->limits->limits[touch->limit];
     if (query->adjusts == HR_ADJUST_CHARGE) {
         bound->debited_at = query->at;
-        return keeps_charge(bounds, query, touch) ? charge_low(bounds, query, touch, lease) : HR_OK;
+        const bool is_left_out =
+            hr_checker_widen(bounds->config.checker, HR_EXCUSE_COARSE_MODEL, !keeps_charge(bounds, query, touch));
+        return is_left_out ? HR_OK : charge_low(bounds, query, touch, lease);
     }
     judge_admitted(bounds, query, touch);
     bool has_world = is_capped(bounds, limit) && limit->rule.algorithm != HR_CONCURRENCY;
@@ -802,7 +818,10 @@ static enum hr_err admitted_alone(struct hr_bounds *bounds, const struct hr_boun
     hr_ns span = query->at - query->sent;
     if (limit->on_unavailable != HR_UNAVAILABLE_LOCAL || limit->rule.algorithm == HR_CONCURRENCY ||
         query->adjusts == HR_ADJUST_CHARGE ||
-        may_be_credited(&bounds->regions[query->region].bounds[touch->counter], query->sent)) {
+        hr_checker_waive(
+            bounds->config.checker,
+            hr_excuse_if(may_be_credited(&bounds->regions[query->region].bounds[touch->counter], query->sent),
+                         HR_EXCUSE_CREDIT))) {
         return HR_OK;
     }
     struct hr_rule low = bounds->low[touch->limit];
@@ -816,6 +835,7 @@ static enum hr_err admitted_alone(struct hr_bounds *bounds, const struct hr_boun
     }
     uint64_t excess = note_excess(alone, touch->cost, limit->rule.capacity, bounds->config.workers);
     low.capacity = 2 * slackened(bounds, &bounds->regions[query->region], touch->limit, alone->span).capacity + excess;
+    hr_checker_widen(bounds->config.checker, HR_EXCUSE_FALLBACK, low.capacity - limit->rule.capacity);
     int bytes;
     const char *name = short_name(limit, &bytes);
     hr_checker_note(bounds->config.checker, HR_CHECK_DEGRADED, hr_model_fits(model, &low, touch->cost, now), query->at,
@@ -860,6 +880,7 @@ static void admitted_in_outage(struct hr_bounds *bounds, const struct hr_bounds_
     const struct hr_limit *limit = limit_of(bounds, counter);
     uint64_t cost = touch->cost;
     if (may_be_credited(&region->bounds[counter], region->outage.began_at)) {
+        hr_checker_waive(bounds->config.checker, hr_excuse_if(is_degraded, HR_EXCUSE_CREDIT));
         return;
     }
     if (query->adjusts == HR_ADJUST_CHARGE) {
@@ -877,7 +898,8 @@ static void admitted_in_outage(struct hr_bounds *bounds, const struct hr_bounds_
     uint64_t most = hr_fallback_bound(&limit->rule, &terms);
     bool may_have_forgotten = marks_of(bounds, region).moves != region->outage.marks.moves || terms.restarts > 0;
     bool holds = count->by_fallback <= most &&
-                 (may_have_forgotten || count->admitted <= most + terms.left + hr_outage_refill(&limit->rule, &terms));
+                 (hr_checker_waive(bounds->config.checker, hr_excuse_if(may_have_forgotten, HR_EXCUSE_OPEN_OUTAGE)) ||
+                  count->admitted <= most + terms.left + hr_outage_refill(&limit->rule, &terms));
     hr_checker_note(bounds->config.checker, HR_CHECK_DEGRADED, holds, query->at,
                     "%.*s, counter %u of region %u: an outage that began with %" PRIu64 " left admitted %" PRIu64
                     ", at least %" PRIu64 " by the fallback, whose bound is %" PRIu64,
@@ -927,13 +949,13 @@ static void look_at(struct hr_bounds *bounds, const struct hr_bounds_query *quer
     const struct hr_limit *limit = &bounds->config.universe->limits->limits[touch->limit];
     hr_model_advance(&bound->low, &bounds->low[touch->limit], steady(fast(query->at)));
     if (bound->charged_at >= query->sent) {
-        hr_checker_skip(bounds->config.checker, query->check);
+        hr_checker_skip(bounds->config.checker, query->check, HR_EXCUSE_OVERLAP);
         return;
     }
     uint64_t sure = row->is_shared ? row->region_remaining : row->remaining; /* the rest is an estimate */
     bool fits = fits_low(bounds, query, touch, sure);
     if (!fits && marks_of(bounds, &bounds->regions[query->region]).is_apart) {
-        hr_checker_skip(bounds->config.checker, query->check);
+        hr_checker_skip(bounds->config.checker, query->check, HR_EXCUSE_FOUNDED_TWICE);
         return;
     }
     fits = fits || (forgive_moved(bounds, query->region) && fits_low(bounds, query, touch, sure));
@@ -946,7 +968,10 @@ static void look_at(struct hr_bounds *bounds, const struct hr_bounds_query *quer
 void hr_bounds_look(struct hr_bounds *bounds, const struct hr_bounds_query *query,
                     const struct hr_response_decision *told)
 {
-    for (uint32_t i = 0; i < query->shape->touch_count && !told->degraded; i++) {
+    if (hr_checker_waive(bounds->config.checker, hr_excuse_if(told->degraded, HR_EXCUSE_FALLBACK))) {
+        return;
+    }
+    for (uint32_t i = 0; i < query->shape->touch_count; i++) {
         const struct hr_sim_touch *touch = &query->shape->touches[i];
         const struct hr_response_row *row = hr_decision_row(told, limit_of(bounds, touch->counter)->name);
         if (row != NULL) {
@@ -987,8 +1012,11 @@ bool hr_bounds_release(struct hr_bounds *bounds, const struct hr_bounds_query *q
 void hr_bounds_released(struct hr_bounds *bounds, const struct hr_bounds_query *query, bool is_surely_there,
                         bool was_there)
 {
-    if (!is_surely_there || bounds->regions[query->region].is_shaky || query->at - query->sent > LEASE_SPARE_NS / 2) {
-        hr_checker_skip(bounds->config.checker, HR_CHECK_LEASES);
+    const enum hr_excuse excuse = bounds->regions[query->region].is_shaky        ? HR_EXCUSE_DURING_FAULTS
+                                  : !is_surely_there                             ? HR_EXCUSE_UNCERTAIN_COUNT
+                                  : query->at - query->sent > LEASE_SPARE_NS / 2 ? HR_EXCUSE_SLOW_ANSWER
+                                                                                 : HR_EXCUSE_NONE;
+    if (hr_checker_skip(bounds->config.checker, HR_CHECK_LEASES, excuse)) {
         return;
     }
     hr_checker_note(bounds->config.checker, HR_CHECK_LEASES, was_there, query->at,

@@ -82,7 +82,8 @@ struct hr_bounds_query {
     bool was_admitted;           /* an earlier answer to its id has admitted it */
     bool was_degraded;           /* an earlier answer to its id was */
     bool has_other_limits;       /* a node of its region had small pools, or a file that changes one of its limits */
-    bool is_misconfigured;       /* ... and that was a fault, not an operator's rollout */
+    bool has_small_pools;        /* ... and it was the pools */
+    bool is_misconfigured;       /* ... or it was a fault, not an operator's rollout */
     bool is_joint;               /* of a peek: all running regions get it at the same time */
     enum hr_check check;         /* of a peek: the invariant that it is for */
     uint32_t max_wait_ms;        /* of a check that may wait; else 0 */
@@ -95,6 +96,21 @@ struct hr_bounds_query {
 static inline uint64_t hr_query_in_blocks(const struct hr_bounds_query *query, uint32_t counter)
 {
     return query->in_blocks != NULL ? query->in_blocks[counter] : 0;
+}
+
+static inline enum hr_excuse hr_query_limits_excuse(const struct hr_bounds_query *query)
+{
+    return hr_excuse_if(query->has_other_limits,
+                        query->has_small_pools ? HR_EXCUSE_SHORT_MEMORY : HR_EXCUSE_OTHER_LIMITS);
+}
+
+/* For a call whose owner was given up on, and may have charged it too. */
+static inline enum hr_excuse hr_query_silence_excuse(const struct hr_bounds_query *query,
+                                                     const struct hr_response_decision *told)
+{
+    return told->degraded && !told->allowed ? HR_EXCUSE_DEGRADED_DENIAL
+           : query->has_id                  ? HR_EXCUSE_RETRY
+                                            : HR_EXCUSE_DECIDED_TWICE;
 }
 
 static inline bool hr_query_is_credit(const struct hr_bounds_query *query)

@@ -45,6 +45,7 @@ struct hr_checker {
     struct domain *domains;
     uint64_t *cost_max; /* of each counter */
     struct hr_verdict verdicts[HR_CHECK_COUNT];
+    struct hr_excused excused[HR_EXCUSE_COUNT];
     enum hr_check first;
 };
 
@@ -139,9 +140,36 @@ void hr_checker_tell(struct hr_checker *checker, enum hr_check check, hr_ns at, 
     }
 }
 
-void hr_checker_skip(struct hr_checker *checker, enum hr_check check)
+bool hr_checker_skip(struct hr_checker *checker, enum hr_check check, enum hr_excuse excuse)
 {
+    if (excuse == HR_EXCUSE_NONE) {
+        return false;
+    }
     checker->verdicts[check].skipped++;
+    checker->excused[excuse].skipped++;
+    return true;
+}
+
+bool hr_checker_waive(struct hr_checker *checker, enum hr_excuse excuse)
+{
+    if (excuse == HR_EXCUSE_NONE) {
+        return false;
+    }
+    checker->excused[excuse].waived++;
+    return true;
+}
+
+uint64_t hr_checker_widen(struct hr_checker *checker, enum hr_excuse excuse, uint64_t amount)
+{
+    if (checker != NULL && amount > 0) {
+        checker->excused[excuse].widened++;
+    }
+    return amount;
+}
+
+const struct hr_excused *hr_checker_excused(const struct hr_checker *checker)
+{
+    return checker->excused;
 }
 
 /* To now, or as far as its node's clock may have taken it. */
@@ -195,8 +223,8 @@ static void forgive_all(struct hr_checker *checker, struct domain *domain)
     while (charges->count > 0) {
         charges->count--;
         const struct charge *charge = &charges->ring[(charges->first + charges->count) & (charges->room - 1)];
-        hr_model_forgive(&domain->models[charge->counter], &limit_of(checker, charge->counter)->rule, charge->cost,
-                         charge->lease);
+        hr_model_forgive(&domain->models[charge->counter], &limit_of(checker, charge->counter)->rule,
+                         hr_checker_widen(checker, HR_EXCUSE_CRASH_FORGETS, charge->cost), charge->lease);
     }
 }
 
@@ -215,11 +243,12 @@ static void doubt_all(struct hr_checker *checker, struct domain *domain, struct 
     }
 }
 
-void hr_checker_crash(struct hr_checker *checker, uint32_t index, struct hr_now now)
+void hr_checker_crash(struct hr_checker *checker, uint32_t index, bool is_clean, struct hr_now now)
 {
     struct domain *domain = &checker->domains[index];
     for (uint32_t i = 0; i < checker->config.universe->counter_count; i++) {
         if (limit_of(checker, i)->durability == HR_MEMORY) {
+            hr_checker_widen(checker, is_clean ? HR_EXCUSE_MEMORY_IN_STOP : HR_EXCUSE_MEMORY_IN_CRASH, 1);
             hr_model_deinit(&domain->models[i], &limit_of(checker, i)->rule);
         } else {
             advance(domain, &domain->models[i], &limit_of(checker, i)->rule, now);
@@ -236,7 +265,9 @@ void hr_checker_restart(struct hr_checker *checker, uint32_t index, bool has_cra
         const struct hr_limit *limit = limit_of(checker, i);
         if (limit->durability == HR_RESERVED) { /* an eighth of the limit and one request, as in the ledger */
             advance(domain, &domain->models[i], &limit->rule, now);
-            hr_model_may_owe(&domain->models[i], &limit->rule, limit->rule.capacity / 8 + checker->cost_max[i]);
+            hr_model_may_owe(
+                &domain->models[i], &limit->rule,
+                hr_checker_widen(checker, HR_EXCUSE_PREALLOCATED, limit->rule.capacity / 8 + checker->cost_max[i]));
             hr_model_may_reopen(&domain->models[i], &limit->rule, domain->stored_until, now);
         }
     }
@@ -297,6 +328,10 @@ static void judge(struct hr_checker *checker, const struct hr_decided *decided, 
 {
     const struct hr_limit *limit = &checker->config.universe->limits->limits[touch->limit];
     const struct domain *domain = &checker->domains[decided->domain];
+    if (limit->rule.algorithm == HR_QUOTA) { /* see hr_model_loosen */
+        const struct hr_model *model = &domain->models[touch->counter];
+        hr_checker_widen(checker, HR_EXCUSE_CLOCK_STEP, model->quota.last > model->quota.first);
+    }
     enum hr_check check = check_of(domain, &limit->rule, decided->now);
     if (is_allowed_rightly) {
         checker->verdicts[check].checked++; /* the common case: nothing to be said */
@@ -414,6 +449,7 @@ enum hr_err hr_checker_adjust(struct hr_checker *checker, const struct hr_decide
 
 void hr_checker_doubt(struct hr_checker *checker, const struct hr_decided *decided)
 {
+    hr_checker_widen(checker, HR_EXCUSE_RETRY, 1);
     for (uint32_t i = 0; i < decided->shape->touch_count; i++) {
         uint32_t counter = decided->shape->touches[i].counter;
         struct hr_model *model = &checker->domains[decided->domain].models[counter];
@@ -445,8 +481,10 @@ static void audit_one(struct hr_checker *checker, const struct hr_decided *decid
     uint64_t left = hr_model_remaining(&model, &limit->rule, decided->now);
     const struct hr_response_row *row = hr_decision_row(told, limit->name);
     bool holds = row != NULL && row->remaining <= left &&
-                 (row->remaining == left || hr_limit_denies_early(limit) ||
-                  !is_exact(domain, &model, &limit->rule, decided->now));
+                 (row->remaining == left ||
+                  hr_checker_waive(checker, hr_excuse_if(hr_limit_denies_early(limit), HR_EXCUSE_DENIES_EARLY)) ||
+                  hr_checker_waive(checker, hr_excuse_if(!is_exact(domain, &model, &limit->rule, decided->now),
+                                                         HR_EXCUSE_UNCERTAIN_COUNT)));
     hr_checker_note(checker, check, holds, decided->at,
                     "%.*s, counter %u of domain %u: the node says %" PRIu64 " are left, the definition %" PRIu64,
                     (int)limit->name.bytes, limit->name.at, touch->counter, decided->domain,
@@ -474,7 +512,8 @@ void hr_checker_release(struct hr_checker *checker, const struct hr_decided *dec
         }
         advance(domain, model, rule, decided->now);
         if (hr_model_release(model, lease)) {
-            bool may_be_gone = !is_exact(domain, model, rule, decided->now);
+            bool may_be_gone = hr_checker_waive(
+                checker, hr_excuse_if(!is_exact(domain, model, rule, decided->now), HR_EXCUSE_UNCERTAIN_COUNT));
             hr_checker_note(checker, HR_CHECK_LEASES, was_there || may_be_gone, decided->at,
                             "domain %u: a lease that was held was gone when it was given back", decided->domain);
             return;

@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/units.h"
+#include "chaos/check/excuses.h"
 #include "chaos/check/key_space.h"
 #include "limiter/adjust/adjust.h"
 #include "rpc/api/response.h"
@@ -77,7 +78,7 @@ extern const struct hr_check_form hr_check_forms[HR_CHECK_COUNT];
 
 struct hr_verdict {
     uint64_t checked, violated;
-    uint64_t skipped; /* cases that the checker knew too little of */
+    uint64_t skipped; /* cases that were excused (excuses.h) */
     hr_ns first_at;   /* since the run began; where violated */
     char first[HR_VIOLATION_BYTES_MAX];
 };
@@ -129,8 +130,8 @@ void hr_checker_release(struct hr_checker *checker, const struct hr_decided *dec
 /* The disk has acknowledged all that changed before this steady time of the domain's node. */
 void hr_checker_durable(struct hr_checker *checker, uint32_t domain, hr_ns until);
 
-/* The node of the domain of this index died. */
-void hr_checker_crash(struct hr_checker *checker, uint32_t index, struct hr_now now);
+/* The node of the domain of this index died, or has stopped cleanly. */
+void hr_checker_crash(struct hr_checker *checker, uint32_t index, bool is_clean, struct hr_now now);
 
 /* It is there again. has_crashed: it did not save a last state, so the reserved units on its disk count as spent now.
  */
@@ -152,7 +153,17 @@ bool hr_checker_count(struct hr_checker *checker, enum hr_check check, bool hold
 __attribute__((format(printf, 4, 5))) void hr_checker_tell(struct hr_checker *checker, enum hr_check check, hr_ns at,
                                                            const char *format, ...);
 
-void hr_checker_skip(struct hr_checker *checker, enum hr_check check);
+/* A check is left out, and counts as skipped for its invariant. False, and nothing is counted: the excuse is NONE. */
+bool hr_checker_skip(struct hr_checker *checker, enum hr_check check, enum hr_excuse excuse);
+
+/* Likewise, but only the excuse counts it: the invariants' figures of skipped cases are released, and keep their
+ * meaning. Use it also where a check is made in part, or by another judge. */
+bool hr_checker_waive(struct hr_checker *checker, enum hr_excuse excuse);
+
+/* A bound is moved by an amount, which is returned. Nothing is counted for 0, or if `checker` is NULL. */
+uint64_t hr_checker_widen(struct hr_checker *checker, enum hr_excuse excuse, uint64_t amount);
+
+const struct hr_excused *hr_checker_excused(const struct hr_checker *checker); /* by enum hr_excuse */
 
 const struct hr_verdict *hr_checker_verdicts(const struct hr_checker *checker);
 

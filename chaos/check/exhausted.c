@@ -93,11 +93,15 @@ void hr_exhausted_answer(struct hr_exhausted_checker *exhausted, const struct hr
         if (!is_covered(exhausted, limit) || touch->cost == 0) {
             continue;
         }
-        if (exhausted->is_excused || account->was_credited ||
-            (limit->rule.algorithm == HR_QUOTA &&
-             !enter_period(account, &limit->rule, config->epoch + query->sent - clock_error,
-                           config->epoch + query->at + clock_error))) {
-            hr_checker_skip(config->checker, HR_CHECK_SPENT);
+        const hr_ns earliest = config->epoch + query->sent - clock_error,
+                    latest = config->epoch + query->at + clock_error;
+        const enum hr_excuse excuse = exhausted->is_excused ? HR_EXCUSE_SEEMED_DEAD
+                                      : account->was_credited
+                                          ? HR_EXCUSE_CREDIT
+                                          : hr_excuse_if(limit->rule.algorithm == HR_QUOTA &&
+                                                             !enter_period(account, &limit->rule, earliest, latest),
+                                                         HR_EXCUSE_PERIOD_EDGE);
+        if (hr_checker_skip(config->checker, HR_CHECK_SPENT, excuse)) {
             continue;
         }
 

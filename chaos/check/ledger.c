@@ -156,7 +156,8 @@ static void raise_most(const struct hr_ledger_entry *entry, struct hr_id128 leas
 static void raise_most_late(const struct hr_ledger_entry *entry)
 {
     if (entry->domain->outage.has_held_messages && entry->rule->algorithm != HR_QUOTA) {
-        entry->account->unsettled += entry->touch->cost;
+        entry->account->unsettled +=
+            hr_checker_widen(entry->ledger->config.checker, HR_EXCUSE_RENEWED, entry->touch->cost);
     } else {
         raise_most(entry, HR_NO_LEASE);
     }
@@ -164,8 +165,9 @@ static void raise_most_late(const struct hr_ledger_entry *entry)
 
 /* The call may have been charged, or may be until the outage ends. Units that were reserved for it are charged when
  * its owner restarts. */
-static void charge_possibly(const struct hr_ledger_entry *entry)
+static void charge_possibly(const struct hr_ledger_entry *entry, enum hr_excuse excuse)
 {
+    hr_checker_widen(entry->ledger->config.checker, excuse, entry->touch->cost);
     bool is_late =
         hr_domain_is_disturbed(entry->domain) || (is_in_outage(entry) && hr_ledger_limit_reserves(entry->limit));
     entry->account->unsettled += is_late ? entry->touch->cost : 0;
@@ -181,6 +183,8 @@ static void charge_possibly(const struct hr_ledger_entry *entry)
  * moves. That is exact only for a quota. */
 static void charge_again(const struct hr_ledger_entry *entry, bool is_undone)
 {
+    hr_checker_widen(entry->ledger->config.checker, entry->query->has_id ? HR_EXCUSE_RETRY : HR_EXCUSE_DECIDED_TWICE,
+                     entry->touch->cost);
     if (is_undone && (entry->rule->algorithm == HR_QUOTA || !hr_entry_has_others(entry))) {
         entry->account->duplicates += entry->touch->cost;
     } else {
@@ -202,7 +206,9 @@ static void charge_least(const struct hr_ledger_entry *entry, struct hr_id128 le
     struct hr_account *account = entry->account;
     hr_ns ordered_from = entry->rule->algorithm == HR_QUOTA ? account->emptied_until : account->credited_until;
     account->booked_at = entry->query->at;
-    if (entry->query->sent >= ordered_from && !add_least(entry, lease, window_end)) {
+    if (entry->query->sent < ordered_from) {
+        hr_checker_widen(entry->ledger->config.checker, HR_EXCUSE_CREDIT, entry->touch->cost);
+    } else if (!add_least(entry, lease, window_end)) {
         entry->ledger->err = HR_E_MEMORY;
     }
     if (hr_entry_is_bucket(entry)) {
@@ -241,7 +247,10 @@ static void charge(const struct hr_ledger_entry *entry, const struct hr_response
     }
     if (query->max_wait_ms > 0 && told->delay_ms > 0 && hr_entry_is_bucket(entry)) {
         /* The holds before a delayed call give nothing back (region/commit/undo_log.h). */
-        hr_ledger_raise(entry->ledger, account, query->at, account->pending + hr_ledger_held(entry), HR_NO_LEASE);
+        hr_ledger_raise(entry->ledger, account, query->at,
+                        hr_checker_widen(entry->ledger->config.checker, HR_EXCUSE_HOLD_REFILL,
+                                         account->pending + hr_ledger_held(entry)),
+                        HR_NO_LEASE);
         account->followed_until = account->waited_until;
         account->waited_until = hr_max(account->waited_until, query->at + told->delay_ms * HR_NS_PER_MS);
     }
@@ -251,6 +260,8 @@ static void charge(const struct hr_ledger_entry *entry, const struct hr_response
     }
     if (!told->degraded) {
         charge_least(entry, lease, window_end);
+    } else {
+        hr_checker_widen(entry->ledger->config.checker, HR_EXCUSE_FALLBACK, entry->touch->cost);
     }
     if (may_have_given_up(entry, told)) {
         charge_again(entry, query->has_id || !hr_entry_has_others(entry));
@@ -274,10 +285,10 @@ static void note_denied(const struct hr_ledger_entry *entry, const struct hr_res
         hr_decision_row(told, limit->name) != NULL) {
         charge(entry, told);
     } else if (limit->count_denied) { /* the answer does not say whether it was counted */
-        charge_possibly(entry);
+        charge_possibly(entry, HR_EXCUSE_DENIES_EARLY);
         hr_bill_charge(entry->ledger, entry->account, entry->query, entry->touch->cost, false);
     } else if ((told->degraded && is_in_outage(entry)) || (hr_entry_has_others(entry) && may_miss_abort(entry))) {
-        charge_possibly(entry);
+        charge_possibly(entry, told->degraded ? HR_EXCUSE_DEGRADED_DENIAL : HR_EXCUSE_LOST_ABORT);
     } else if (!hr_span_equal(told->decided_by, limit->name)) {
         (void)hr_ledger_held(entry);
         entry->account->held[0] += entry->touch->cost;
@@ -299,6 +310,7 @@ static void note_holds(const struct hr_ledger_entry *entry)
     struct hr_account *account = entry->account;
     if (hr_entry_is_bucket(entry) && hr_entry_has_others(entry) && account->low_at >= entry->query->sent) {
         hr_ns since = hr_max(account->most.busy_since, entry->times.most_early);
+        hr_checker_widen(entry->ledger->config.checker, HR_EXCUSE_HOLD_REFILL, entry->times.most_late > since);
         hr_spending_delay(&account->most, entry->rule, account->most.at, entry->times.most_late - since);
     }
 }
@@ -317,10 +329,11 @@ static void end_charge(const struct hr_ledger_entry *entry, enum hr_loose_event 
     }
     if (query->has_other_limits && hr_entry_is_bucket(entry) && hr_limit_is_strict(entry->limit->limit)) {
         /* It may have been lowered. Then it refills more slowly, and may be empty when its numbers are back. */
+        hr_checker_widen(entry->ledger->config.checker, hr_query_limits_excuse(query), entry->rule->capacity);
         entry->account->unsettled = hr_max(entry->account->unsettled, entry->rule->capacity);
     }
     if (event == HR_LOOSE_LOST || may_lack_limit(entry) || (is_repeat && query->has_other_limits)) {
-        charge_possibly(entry);
+        charge_possibly(entry, event == HR_LOOSE_LOST ? HR_EXCUSE_UNANSWERED : hr_query_limits_excuse(query));
         hr_bill_charge(entry->ledger, entry->account, query, entry->touch->cost, false);
         if (event == HR_LOOSE_DECIDED && told->allowed && may_have_given_up(entry, told)) {
             charge_again(entry, false); /* nothing is undone without the limit */
@@ -414,6 +427,8 @@ static void end_credit(const struct hr_ledger_entry *entry, enum hr_loose_event 
         !is_reset && query->sent < (account->pending > 0 ? account->waited_until : account->followed_until);
     if (is_done && !may_cancel && !hr_domain_is_disturbed(entry->domain) && !(is_reset && entry->limit->is_loose)) {
         note_unsafe(entry, lower_most(entry, units), HR_NO_LEASE, true);
+    } else {
+        hr_checker_widen(entry->ledger->config.checker, HR_EXCUSE_CREDIT, units);
     }
 }
 
@@ -503,13 +518,29 @@ static void note_billed(const struct hr_ledger_entry *entry, enum hr_loose_event
     }
 }
 
+/* Why an answer is not judged, unless one of its counters has a reason of its own. */
+static enum hr_excuse excuse_for_call(const struct hr_bounds_query *query, const struct hr_response_decision *told)
+{
+    if (query->has_other_limits) {
+        return hr_query_limits_excuse(query);
+    }
+    if (query->was_admitted) {
+        return HR_EXCUSE_RETRY;
+    }
+    if (query->shape->is_partial) {
+        return HR_EXCUSE_NO_MODEL;
+    }
+    return hr_excuse_if(!told->allowed, told->degraded ? HR_EXCUSE_FALLBACK : HR_EXCUSE_UNCERTAIN_COUNT);
+}
+
 struct hr_ledger_finding hr_ledger_note(struct hr_ledger *ledger, enum hr_loose_event event,
                                         const struct hr_bounds_query *query, const struct hr_response_decision *told)
 {
     bool is_judged = event == HR_LOOSE_DECIDED && query->adjusts == HR_ADJUST_NONE && !query->has_other_limits &&
                      !query->was_admitted;
     struct hr_ledger_finding finding = {is_judged && told->allowed && !query->shape->is_partial,
-                                        is_judged && !told->degraded && !query->shape->is_partial};
+                                        is_judged && !told->degraded && !query->shape->is_partial,
+                                        event == HR_LOOSE_DECIDED ? excuse_for_call(query, told) : HR_EXCUSE_NONE};
     bool may_other_deny = is_judged && !told->allowed && may_others_deny(ledger, query, told->decided_by);
     for (uint32_t i = 0; i < query->shape->touch_count; i++) {
         const struct hr_ledger_entry entry = open_entry(ledger, query, &query->shape->touches[i]);
@@ -551,6 +582,8 @@ void hr_ledger_release(struct hr_ledger *ledger, enum hr_loose_event event, cons
         } else if (!hr_domain_is_disturbed(entry.domain)) {
             entry.account->freed_until = query->at + 1;
             note_unsafe(&entry, hr_spending_release(&entry.account->most, lease), lease, true);
+        } else {
+            hr_checker_widen(ledger->config.checker, HR_EXCUSE_CREDIT_UNDONE, 1);
         }
     }
 }
@@ -560,8 +593,10 @@ void hr_ledger_note_hot(struct hr_ledger *ledger, const struct hr_bounds_query *
 {
     const struct hr_ledger_entry entry = open_entry(ledger, query, touch);
     entry.account->was_hot = true;
-    hr_ledger_raise(ledger, entry.account, query->at, hot.expired, HR_NO_LEASE);
+    hr_ledger_raise(ledger, entry.account, query->at,
+                    hr_checker_widen(ledger->config.checker, HR_EXCUSE_HOT_LOST, hot.expired), HR_NO_LEASE);
     if (hr_entry_is_bucket(&entry)) {
-        hr_spending_owe_at_least(&entry.account->most, entry.rule, entry.times.most_late, hot.unreported);
+        hr_spending_owe_at_least(&entry.account->most, entry.rule, entry.times.most_late,
+                                 hr_checker_widen(ledger->config.checker, HR_EXCUSE_HOT_UNREPORTED, hot.unreported));
     }
 }

@@ -53,8 +53,9 @@ HR_MUST enum hr_err hr_ledger_error(const struct hr_ledger *ledger);
 /* --- calls --- */
 
 struct hr_ledger_finding {
-    bool is_judged; /* a denial: see above. An admission: each regional counter was checked */
-    bool is_exact;  /* all of the call's counters are regional, and known exactly throughout the call */
+    bool is_judged;        /* a denial: see above. An admission: each regional counter was checked */
+    bool is_exact;         /* all of the call's counters are regional, and known exactly throughout the call */
+    enum hr_excuse excuse; /* if it is not judged; NONE for an admission whose skip is counted already */
 };
 
 /* Every call is SENT, and ends with one other event. A peek is only PEEKED. `told` is read for DECIDED and PEEKED; of
@@ -131,8 +132,8 @@ void hr_ledger_set_clocks(struct hr_ledger *ledger, const struct hr_ledger_clock
  * last, the others may still admit by its holds and hot blocks. */
 void hr_ledger_forget_memory(struct hr_ledger *ledger, uint32_t region, bool is_last);
 
-/* An operator has deleted the counter's limit, or given up a region that spent of it. */
-void hr_ledger_restart_counter(struct hr_ledger *ledger, uint32_t counter);
+/* An operator has deleted the counter's limit, or given up a region that spent of it. The excuse says which. */
+void hr_ledger_restart_counter(struct hr_ledger *ledger, uint32_t counter, enum hr_excuse excuse);
 
 /* All stores of the only region are lost, so no node can know that it had any usage. */
 void hr_ledger_lose_region(struct hr_ledger *ledger, uint32_t region);

@@ -127,7 +127,8 @@ static const char *objection_to(const struct hr_ledger *ledger, const struct fig
     case HR_ACCURACY_PENDING:
         return figure->audit->has_absent_node ? NULL : "although all nodes are up and at rest";
     case HR_ACCURACY_LOSS:
-        return ledger->had_loss_cause || figure->bill->is_lost || (is_in_memory && ledger->had_trouble)
+        return ledger->had_loss_cause || figure->bill->lost_by != HR_EXCUSE_NONE ||
+                       (is_in_memory && ledger->had_trouble)
                    ? NULL
                    : "without a cause of loss";
     case HR_ACCURACY_EXACT:
@@ -145,6 +146,18 @@ static bool has_known_period(const struct hr_ledger *ledger, const struct figure
         periods_of(ledger, &(struct hr_account){.limit = figure->touch->limit}, query->sent, query->at);
     return !limit->was_stepped_by_all && now.oldest == HR_BILL_CURRENT &&
            ledger->config.epoch + query->at + hr_ledger_wall_error(ledger) < limit->period_until;
+}
+
+/* Why the figure has no bound, or NONE. */
+static enum hr_excuse excuse_for_figure(const struct hr_ledger *ledger, const struct figure *figure, bool has_period)
+{
+    if (!has_period) {
+        return ledger->limits[figure->touch->limit].was_stepped_by_all ? HR_EXCUSE_CLOCK_STEP : HR_EXCUSE_PERIOD_EDGE;
+    }
+    if (figure->accuracy > HR_ACCURACY_BRIEF) {
+        return figure->accuracy == HR_ACCURACY_PENDING ? HR_EXCUSE_PENDING : HR_EXCUSE_LOSS;
+    }
+    return figure->bill->lost_by;
 }
 
 #define FIGURE_FORMAT "%.*s, counter %u: region %s says that %s is %" PRIu64 " and %s, "
@@ -184,14 +197,15 @@ static void judge_figure(struct hr_ledger *ledger, const struct figure *figure)
                         figure->touch->counter, region, field, figure->units, accuracy, objection);
         return;
     }
-    if (!has_period || figure->bill->is_lost || figure->accuracy > HR_ACCURACY_BRIEF) {
-        hr_checker_skip(checker, HR_CHECK_USAGE);
+    if (hr_checker_skip(checker, HR_CHECK_USAGE, excuse_for_figure(ledger, figure, has_period))) {
         return;
     }
     const struct hr_bill_bound bound =
         figure->accuracy == HR_ACCURACY_BRIEF
             ? hr_bill_bound(ledger, figure->domain, figure->account, figure->audit->incidents)
             : (struct hr_bill_bound){0};
+    hr_checker_widen(checker, HR_EXCUSE_BRIEF, bound.below + bound.above);
+    hr_checker_widen(checker, HR_EXCUSE_UNCERTAIN_COUNT, can_compare && most > least);
     const struct hr_bill_figure *other = compare_regions(ledger, figure, bound);
     if (other != NULL) {
         hr_checker_note(checker, HR_CHECK_USAGE, false, figure->query->at,
@@ -199,7 +213,7 @@ static void judge_figure(struct hr_ledger *ledger, const struct figure *figure)
                         figure->touch->counter, region, field, figure->units, accuracy,
                         hr_sim_region_name(other->region), other->least, other->most);
     } else if (!can_compare) {
-        hr_checker_skip(checker, HR_CHECK_USAGE);
+        hr_checker_skip(checker, HR_CHECK_USAGE, HR_EXCUSE_LOOSE_RESET);
     } else {
         hr_checker_note(checker, HR_CHECK_USAGE, below <= bound.below && above <= bound.above, figure->query->at,
                         FIGURE_FORMAT "but clients were told %" PRIu64 " to %" PRIu64 ", and it may be %" PRIu64

@@ -128,6 +128,7 @@ static struct ends ends_of(const struct hr_ledger_entry *entry)
     }
     if (entry->times.least_late >= window->open_until && entry->times.least_early < window->journal_late) {
         hr_ns early = window->journal_early - (window->is_journal_delayed ? OVERAGED_NS : HR_LEDGER_TRANSIT_NS);
+        hr_checker_widen(entry->ledger->config.checker, HR_EXCUSE_LATE_WINDOW, early < ends.early);
         ends.early = hr_min(ends.early, hr_max(early, entry->times.least_early));
     }
     return ends;
@@ -188,9 +189,12 @@ hr_ns hr_first_use_note_answer(const struct hr_ledger_entry *entry, const struct
     const struct hr_account *account = entry->account;
     bool may_be_only_held = !is_charged && account->pending + hr_ledger_held(entry) > 0 &&
                             entry->times.least_late >= account->window.open_until;
-    int64_t wait_ms = may_be_only_held ? 0 : told_ms(entry, told);
+    int64_t wait_ms = told_ms(entry, told);
     struct ends ends = ends_of(entry);
-    bool is_told = wait_ms > 0 && narrow(entry, wait_ms, &ends);
+    bool is_told =
+        wait_ms > 0 &&
+        !hr_checker_waive(entry->ledger->config.checker, hr_excuse_if(may_be_only_held, HR_EXCUSE_OVERLAP)) &&
+        narrow(entry, wait_ms, &ends);
     bool is_credited = account->credits > 0 || account->credited_until > entry->query->sent;
     if ((is_told || (is_charged && is_after_window(entry))) && ends.early > entry->times.least_late && !is_credited &&
         !account->window.is_renewed) {
@@ -214,11 +218,13 @@ void hr_first_use_follow(const struct hr_ledger *ledger, const struct hr_outage 
     window->is_journal_delayed =
         outage->trouble == HR_LEDGER_DELAYS || (window->is_journal_delayed && times.least_early < window->journal_late);
     if (may_be_delayed || may_be_lost) {
+        hr_checker_widen(ledger->config.checker, HR_EXCUSE_RENEWED, !window->is_renewed);
         window->is_renewed = true;
         window->open_until = 0;
         window->late = times.most_late + (hr_ns)limit->rule.period_ns;
     }
     if (outage->has_failed_over && has_unsafe_credit(ledger, window, outage->began_at)) {
+        hr_checker_widen(ledger->config.checker, HR_EXCUSE_CREDIT_UNDONE, window->closed_early < window->early);
         window->early = hr_min(window->early, window->closed_early);
     }
     if (hr_outage_may_shift(ledger, outage, limit) ||

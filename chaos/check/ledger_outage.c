@@ -99,10 +99,21 @@ bool hr_outage_forgets(const struct hr_outage *outage, const struct hr_ledger_li
     return (outage->has_failed_over || outage->has_lost_memory) && limit->limit->durability == HR_MEMORY;
 }
 
-bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *outage,
-                        const struct hr_ledger_limit *limit)
+static enum hr_excuse memory_excuse(const struct hr_outage *outage)
 {
-    return outage->has_failed_over || hr_outage_forgets(outage, limit) || hr_outage_may_shift(ledger, outage, limit);
+    return outage->has_failed_over ? HR_EXCUSE_MEMORY_IN_CRASH : HR_EXCUSE_MEMORY_IN_STOP;
+}
+
+enum hr_excuse hr_outage_excuse_for_loss(const struct hr_ledger *ledger, const struct hr_outage *outage,
+                                         const struct hr_ledger_limit *limit)
+{
+    if (hr_outage_forgets(outage, limit)) {
+        return memory_excuse(outage);
+    }
+    if (outage->has_failed_over) {
+        return HR_EXCUSE_OPEN_OUTAGE;
+    }
+    return hr_excuse_if(hr_outage_may_shift(ledger, outage, limit), HR_EXCUSE_SHIFTED);
 }
 
 bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage *outage,
@@ -165,21 +176,24 @@ static void drop_safe_changes(struct hr_ledger_domain *domain, hr_ns safe_until,
     }
 }
 
-static void undo_credits(struct hr_ledger_domain *domain, uint32_t from, uint32_t to)
+static void undo_credits(struct hr_ledger *ledger, struct hr_ledger_domain *domain, uint32_t from, uint32_t to)
 {
     for (uint32_t i = from; i < to; i++) {
         const struct hr_unsafe_change *change = &domain->unsafe[i];
-        change->account->unsettled += change->is_credit ? change->units : 0;
+        change->account->unsettled +=
+            hr_checker_widen(ledger->config.checker, HR_EXCUSE_CREDIT_UNDONE, change->is_credit ? change->units : 0);
     }
 }
 
 /* --- moves and failovers --- */
 
-static void forget(struct hr_account *account)
+static void forget(struct hr_ledger *ledger, struct hr_account *account, enum hr_excuse excuse)
 {
+    hr_checker_widen(ledger->config.checker, excuse, account->is_open);
     hr_spending_clear(&account->least);
     if (account->bill != NULL) {
-        account->bill->is_void = account->bill->is_lost = true;
+        account->bill->is_void = true;
+        account->bill->lost_by = excuse;
     }
 }
 
@@ -190,6 +204,7 @@ void hr_ledger_forget_memory(struct hr_ledger *ledger, uint32_t region, bool is_
         ledger->domains[domains[i]].outage.has_lost_memory |= !is_last;
         for (struct hr_account *account = ledger->domains[domains[i]].first; account != NULL; account = account->next) {
             if (ledger->limits[account->limit].limit->durability == HR_MEMORY) {
+                hr_checker_widen(ledger->config.checker, HR_EXCUSE_MEMORY_IN_STOP, 1);
                 hr_spending_clear(&account->least);
                 account->window.open_until = 0;
             }
@@ -197,17 +212,17 @@ void hr_ledger_forget_memory(struct hr_ledger *ledger, uint32_t region, bool is_
     }
 }
 
-void hr_ledger_restart_counter(struct hr_ledger *ledger, uint32_t counter)
+void hr_ledger_restart_counter(struct hr_ledger *ledger, uint32_t counter, enum hr_excuse excuse)
 {
     for (uint32_t i = 0; i <= ledger->config.regions; i++) {
-        forget(&ledger->domains[i].accounts[counter]);
+        forget(ledger, &ledger->domains[i].accounts[counter], excuse);
     }
 }
 
 void hr_ledger_lose_region(struct hr_ledger *ledger, uint32_t region)
 {
     for (struct hr_account *account = ledger->domains[region].first; account != NULL; account = account->next) {
-        forget(account);
+        forget(ledger, account, HR_EXCUSE_ALL_STORES_LOST);
     }
 }
 
@@ -227,6 +242,8 @@ static void delay_most(struct hr_ledger *ledger, struct hr_ledger_domain *domain
         const struct hr_rule *rule = &ledger->limits[account->limit].rule;
         hr_ns since =
             hr_ledger_times(ledger, &ledger->limits[account->limit], at, at).most_early - HR_LEDGER_TRANSIT_NS;
+        hr_checker_widen(ledger->config.checker, HR_EXCUSE_MOVE_TRANSIT,
+                         rule->algorithm != HR_QUOTA && !hr_rule_is_window(rule));
         hr_spending_delay(&account->most, rule, since, HR_LEDGER_TRANSIT_NS);
         account->window.late += account->window.late > since ? HR_LEDGER_TRANSIT_NS : 0;
     }
@@ -243,7 +260,7 @@ static uint64_t strict_preallocated(const struct hr_ledger_limit *limit, const s
 static void note_failover(struct hr_ledger *ledger, struct hr_ledger_domain *domain)
 {
     if (!domain->outage.has_failed_over) {
-        undo_credits(domain, domain->copied_count, domain->unsafe_count);
+        undo_credits(ledger, domain, domain->copied_count, domain->unsafe_count);
     }
     domain->outage.has_failed_over = true;
     for (struct hr_account *account = domain->first; account != NULL; account = account->next) {
@@ -252,9 +269,12 @@ static void note_failover(struct hr_ledger *ledger, struct hr_ledger_domain *dom
                              ? limit->rule.capacity / HR_LEDGER_RESERVED_PART + account->cost_max
                          : account->was_hot ? limit->rule.capacity / HR_LEDGER_HOT_PART + account->cost_max
                                             : 0;
-        account->unsettled += hr_max(units, strict_preallocated(&ledger->limits[account->limit], account));
+        const bool is_by_blocks = account->was_hot && !hr_ledger_limit_reserves(&ledger->limits[account->limit]);
+        account->unsettled +=
+            hr_checker_widen(ledger->config.checker, is_by_blocks ? HR_EXCUSE_HOT_LOST : HR_EXCUSE_PREALLOCATED,
+                             hr_max(units, strict_preallocated(&ledger->limits[account->limit], account)));
         if (account->misplaced > 0) {
-            account->unsettled += account->misplaced;
+            account->unsettled += hr_checker_widen(ledger->config.checker, HR_EXCUSE_SHIFTED, account->misplaced);
             account->misplaced = 0;
             hr_spending_clear(&account->least);
         }
@@ -284,6 +304,8 @@ static void undo_unsafe_changes(struct hr_ledger *ledger, struct hr_ledger_domai
         if (change->is_credit || (rule->algorithm == HR_QUOTA && change->at < domain->outage.copied_until)) {
             continue;
         }
+        hr_checker_widen(ledger->config.checker,
+                         domain->outage.is_wide ? HR_EXCUSE_LOST_STANDBY : HR_EXCUSE_CRASH_FORGETS, change->units);
         if (rule->algorithm == HR_CONCURRENCY) {
             (void)hr_spending_release(&account->least, change->lease);
         } else {
@@ -310,11 +332,17 @@ static void settle_least(struct hr_ledger *ledger, const struct hr_outage *outag
                                                                          limit->rule.algorithm != HR_CONCURRENCY);
     /* An undo may give back a part of a unit too much (least_spent in ledger_judge.c). */
     bool may_be_undone = hr_algorithm_is_bucket(limit->rule.algorithm) && account->unsettled + account->duplicates > 0;
-    if (hr_outage_forgets(outage, limit) || (outage->was_uncopied && !is_returned) || account->window.is_shifted ||
-        hr_outage_may_shift(ledger, outage, limit)) {
+    const enum hr_excuse loss =
+        hr_outage_forgets(outage, limit) ? memory_excuse(outage)
+        : outage->was_uncopied && !is_returned
+            ? HR_EXCUSE_BOTH_COPIES
+            : hr_excuse_if(account->window.is_shifted || hr_outage_may_shift(ledger, outage, limit), HR_EXCUSE_SHIFTED);
+    if (loss != HR_EXCUSE_NONE) {
+        hr_checker_widen(ledger->config.checker, loss, 1);
         hr_spending_clear(&account->least);
     } else if (may_be_undone || (outage->was_uncopied && is_fractional(&limit->rule))) {
-        hr_spending_take(&account->least, &limit->rule, hr_ledger_times(ledger, limit, at, at).least_late, 1);
+        hr_spending_take(&account->least, &limit->rule, hr_ledger_times(ledger, limit, at, at).least_late,
+                         hr_checker_widen(ledger->config.checker, HR_EXCUSE_UNDO_ROUNDING, 1));
     }
 }
 
@@ -326,16 +354,20 @@ static void settle_most(struct hr_ledger *ledger, const struct hr_outage *outage
     bool is_renewed =
         account->window.is_renewed || hr_outage_may_renew(ledger, outage, &ledger->limits[account->limit]);
     uint64_t duplicates = outage->has_moved || outage->may_have_overflowed ? account->duplicates : 0;
-    uint64_t units = account->unsettled + duplicates + (is_renewed ? account->outage_units : 0);
+    uint64_t units =
+        account->unsettled + hr_checker_widen(ledger->config.checker, HR_EXCUSE_BOTH_CHARGES, duplicates) +
+        hr_checker_widen(ledger->config.checker, HR_EXCUSE_RENEWED, is_renewed ? account->outage_units : 0);
     if (hr_algorithm_is_bucket(rule->algorithm)) {
         uint64_t refilled = hr_rule_refill(rule, (at - outage->began_at) / HR_NS_PER_MS) + 1;
-        units += hr_min(account->duplicates - duplicates, refilled);
+        units += hr_checker_widen(ledger->config.checker, HR_EXCUSE_DECIDED_TWICE,
+                                  hr_min(account->duplicates - duplicates, refilled));
         if (!ledger->limits[account->limit].limit->count_denied) {
             units = hr_min(units, 2 * rule->capacity);
         }
     } else if (is_renewed) {
         hr_spending_clear(&account->most);
     } else if (outage->has_moved && rule->algorithm == HR_SLIDING_LOG) {
+        hr_checker_widen(ledger->config.checker, HR_EXCUSE_RENEWED, account->most.count > HR_SNAPSHOT_ENTRIES_MAX);
         hr_spending_join(&account->most, 0, HR_SNAPSHOT_ENTRIES_MAX);
     }
     account->unsettled = account->duplicates = 0;
@@ -399,7 +431,7 @@ void hr_ledger_update(struct hr_ledger *ledger, uint32_t index, const struct hr_
         begin_outage(ledger, domain, at);
     }
     if (is_uncopied && !outage->was_uncopied) {
-        undo_credits(domain, 0, domain->copied_count);
+        undo_credits(ledger, domain, 0, domain->copied_count);
     }
     if (trouble > outage->trouble) {
         outage->trouble = trouble;

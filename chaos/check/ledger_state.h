@@ -50,7 +50,7 @@ struct hr_bill {
     uint64_t least[HR_BILL_PERIODS], most[HR_BILL_PERIODS];
     uint64_t uncovered;        /* of refunds of a loose cap, which may pay for later usage of a silent region */
     bool is_void;              /* the clients were promised no figure */
-    bool is_lost;              /* its limit was deleted, or all its stores are gone */
+    enum hr_excuse lost_by;    /* not NONE: its limit was deleted, or its stores are gone */
     struct hr_bill_sent *sent; /* all calls, whatever their answers */
     uint32_t sent_count;
     struct hr_bill_figure first[HR_BILL_PERIODS]; /* of a loose cap: the one that other regions must agree with */
@@ -278,9 +278,9 @@ struct hr_ledger_times hr_ledger_times(const struct hr_ledger *ledger, const str
 void hr_ledger_raise(struct hr_ledger *ledger, struct hr_account *account, hr_ns at, uint64_t units,
                      struct hr_id128 lease);
 
-/* True if `least` is no bound until the outage ends; if `most` does not drain until then. */
-bool hr_outage_may_lose(const struct hr_ledger *ledger, const struct hr_outage *outage,
-                        const struct hr_ledger_limit *limit);
+/* Why `least` is no bound until the outage ends, or NONE; true if `most` does not drain until then. */
+enum hr_excuse hr_outage_excuse_for_loss(const struct hr_ledger *ledger, const struct hr_outage *outage,
+                                         const struct hr_ledger_limit *limit);
 bool hr_outage_may_renew(const struct hr_ledger *ledger, const struct hr_outage *outage,
                          const struct hr_ledger_limit *limit);
 

@@ -132,16 +132,15 @@ static int64_t period_at(const struct counter *counter, hr_ns clock)
     return is_quota(counter) ? hr_model_period_at(rule, clock / HR_NS_PER_S).number : clock / (hr_ns)rule->period_ns;
 }
 
-/* False: the nodes may disagree on the period of a request sent at that time, or on its order with a refund or reset.
- */
-static bool advance_certain(const struct hr_loose_checker *loose, struct counter *counter, hr_ns sent)
+/* NONE, unless nodes may disagree on the period of a request sent then, or on its order with a refund or reset. */
+static enum hr_excuse advance_certain(const struct hr_loose_checker *loose, struct counter *counter, hr_ns sent)
 {
     if (sent < counter->credited_until || counter->outage.has_credit) {
-        return false;
+        return HR_EXCUSE_CREDIT;
     }
     if (!has_periods(counter)) {
         hr_model_advance(&counter->certain, &counter->certain_rule, fast_clock(loose->at));
-        return true;
+        return HR_EXCUSE_NONE;
     }
     int64_t period = period_at(counter, loose->condition.clock_max);
     if (period != counter->period) {
@@ -151,8 +150,9 @@ static bool advance_certain(const struct hr_loose_checker *loose, struct counter
     }
     /* Nodes whose clocks differ by more than half a window share windows of different numbers. */
     hr_ns skew = loose->condition.clock_max - loose->condition.clock_min;
-    return period == period_at(counter, loose->condition.clock_min - (loose->at - sent)) &&
-           (is_quota(counter) || skew < (hr_ns)counter->limit->rule.period_ns / 2);
+    const bool is_agreed = period == period_at(counter, loose->condition.clock_min - (loose->at - sent)) &&
+                           (is_quota(counter) || skew < (hr_ns)counter->limit->rule.period_ns / 2);
+    return hr_excuse_if(!is_agreed, HR_EXCUSE_PERIOD_EDGE);
 }
 
 static bool may_presume(const struct counter *counter)
@@ -233,6 +233,7 @@ static void add_usage(struct hr_loose_checker *loose, const struct usage *usage)
     *added = *usage;
     added->at = loose->at;
     counter->total += usage->possible;
+    hr_checker_widen(loose->checker, HR_EXCUSE_PRESUMED, usage->possible * (presumption(loose, counter) - 1));
     charge_possible(loose, counter, usage->possible * presumption(loose, counter));
     if (loose->condition.links != HR_LOOSE_CONNECTED) {
         add_to_outage(loose, counter, usage);
@@ -273,9 +274,12 @@ static void expire(struct hr_loose_checker *loose, enum age age)
 
 /* --- outages --- */
 
-static bool may_be_forgotten(const struct hr_loose_checker *loose, const struct counter *counter)
+/* Why all of the counter's usage may be forgotten, or NONE. */
+static enum hr_excuse excuse_for_loss(const struct hr_loose_checker *loose, const struct counter *counter)
 {
-    return loose->condition.may_lose_all || (loose->condition.failovers > 0 && counter->limit->durability == HR_MEMORY);
+    const bool is_in_memory = loose->condition.failovers > 0 && counter->limit->durability == HR_MEMORY;
+    return is_in_memory ? HR_EXCUSE_MEMORY_IN_CRASH
+                        : hr_excuse_if(loose->condition.may_lose_all, HR_EXCUSE_BOTH_COPIES);
 }
 
 static void begin_outage(struct hr_loose_checker *loose)
@@ -283,7 +287,8 @@ static void begin_outage(struct hr_loose_checker *loose)
     for (const struct usage *usage = loose->oldest[UNREPORTED]; usage != NULL; usage = usage->next) {
         struct counter *counter = &loose->counters[usage->counter];
         charge_possible(loose, counter, usage->possible * (presumption(loose, counter) - 1));
-        charge_possible(loose, counter, usage->is_credit ? usage->held : 0); /* the outage may undo it */
+        charge_possible(loose, counter,
+                        hr_checker_widen(loose->checker, HR_EXCUSE_CREDIT_UNDONE, usage->is_credit ? usage->held : 0));
         add_to_outage(loose, counter, usage);
     }
 }
@@ -292,17 +297,20 @@ static void begin_outage(struct hr_loose_checker *loose)
  * was in a window during an outage may count from the end of the outage. */
 static void renew_window(struct hr_loose_checker *loose, struct counter *counter)
 {
-    uint64_t units = counter->possible.list.held;
+    uint64_t units = hr_checker_widen(loose->checker, HR_EXCUSE_RENEWED, counter->possible.list.held);
     hr_model_deinit(&counter->possible, &counter->possible_rule);
     charge_possible(loose, counter, units);
 }
 
 static void end_outage(struct hr_loose_checker *loose, struct counter *counter)
 {
-    if (!has_periods(counter) || may_be_forgotten(loose, counter)) {
+    const enum hr_excuse loss = excuse_for_loss(loose, counter);
+    if (!has_periods(counter) || loss != HR_EXCUSE_NONE) {
+        hr_checker_widen(loose->checker, loss != HR_EXCUSE_NONE ? loss : HR_EXCUSE_UNCERTAIN_COUNT, 1);
         hr_model_deinit(&counter->certain, &counter->certain_rule);
     } else if (loose->condition.failovers > 0 && counter->limit->durability == HR_PERIODIC) {
-        hr_model_forgive(&counter->certain, &counter->certain_rule, counter->outage.certain, NO_LEASE);
+        hr_model_forgive(&counter->certain, &counter->certain_rule,
+                         hr_checker_widen(loose->checker, HR_EXCUSE_CRASH_FORGETS, counter->outage.certain), NO_LEASE);
     }
     if (is_quota(counter)) {
         uint64_t presumed = counter->outage.possible * (presumption(loose, counter) - 1);
@@ -310,7 +318,8 @@ static void end_outage(struct hr_loose_checker *loose, struct counter *counter)
     } else if (is_window(counter)) {
         renew_window(loose, counter);
     } else if (!is_bucket(counter)) {
-        charge_possible(loose, counter, counter->outage.possible);
+        charge_possible(loose, counter,
+                        hr_checker_widen(loose->checker, HR_EXCUSE_LOOSE_LATE, counter->outage.possible));
     }
     counter->outage = (struct outage){0};
 }
@@ -334,6 +343,7 @@ static void change_condition(struct hr_loose_checker *loose, uint32_t index, con
     }
     if (next->failovers > loose->condition.failovers && counter->limit->durability == HR_RESERVED) {
         uint64_t chunk = counter->limit->rule.capacity / 8 + counter->cost_max; /* reserved ahead, and now charged */
+        hr_checker_widen(loose->checker, HR_EXCUSE_PREALLOCATED, chunk);
         add_usage(loose, &(struct usage){.counter = index,
                                          .possible = chunk * (next->failovers - loose->condition.failovers)});
     }
@@ -458,15 +468,18 @@ static void check_prompt(struct hr_loose_checker *loose, const struct hr_bounds_
 static void check_bounded(struct hr_loose_checker *loose, const struct hr_bounds_query *query, struct counter *counter,
                           uint64_t units)
 {
-    if (query->at - query->sent > ANSWER_NS || query->sent < counter->debited_until ||
-        !advance_certain(loose, counter, query->sent) || may_be_forgotten(loose, counter)) {
-        hr_checker_skip(loose->checker, HR_CHECK_LOOSE_BOUND);
+    const enum hr_excuse excuse = query->at - query->sent > ANSWER_NS    ? HR_EXCUSE_SLOW_ANSWER
+                                  : query->sent < counter->debited_until ? HR_EXCUSE_OVERLAP
+                                                                         : advance_certain(loose, counter, query->sent);
+    if (hr_checker_skip(loose->checker, HR_CHECK_LOOSE_BOUND,
+                        excuse != HR_EXCUSE_NONE ? excuse : excuse_for_loss(loose, counter))) {
         return;
     }
     const struct hr_limit *limit = counter->limit;
     const struct hr_now now = fast_clock(query->at);
     struct hr_rule rule = counter->certain_rule;
-    rule.capacity += overshoot_max(loose, counter, query->region);
+    rule.capacity +=
+        hr_checker_widen(loose->checker, HR_EXCUSE_LOOSE_UNHEARD, overshoot_max(loose, counter, query->region));
     hr_checker_note(
         loose->checker, HR_CHECK_LOOSE_BOUND, hr_model_fits(&counter->certain, &rule, units, now), query->at,
         "%.*s, counter %td: region %u had room for %" PRIu64 ", but at most %" PRIu64 " of %" PRIu64
@@ -502,16 +515,23 @@ static uint64_t excess_over_side(const struct hr_loose_checker *loose, const str
 static void check_serves(struct hr_loose_checker *loose, const struct hr_bounds_query *query, struct counter *counter,
                          uint64_t units)
 {
-    if (query->at - query->sent > ANSWER_NS || (loose->was_stepped && is_window(counter)) ||
-        hr_limit_denies_early(counter->limit)) {
-        hr_checker_skip(loose->checker, HR_CHECK_LOOSE_SERVES);
+    const enum hr_excuse excuse = query->at - query->sent > ANSWER_NS ? HR_EXCUSE_SLOW_ANSWER
+                                  : loose->was_stepped && is_window(counter)
+                                      ? HR_EXCUSE_CLOCK_ERROR
+                                      : hr_excuse_if(hr_limit_denies_early(counter->limit), HR_EXCUSE_DENIES_EARLY);
+    if (hr_checker_skip(loose->checker, HR_CHECK_LOOSE_SERVES, excuse)) {
         return;
     }
     const struct hr_limit *limit = counter->limit;
     uint64_t booked_late = is_bucket(counter) || has_periods(counter) ? 0 : counter->outage.possible;
-    uint64_t unsure = (counter->pending + counter->recent[UNREPORTED].held + booked_late + counter->in_blocks) *
-                          presumption(loose, counter) +
-                      refill(counter, ANSWER_NS);
+    hr_checker_widen(loose->checker, HR_EXCUSE_LOOSE_LATE,
+                     is_bucket(counter) ? counter->recent[UNREPORTED].possible
+                                        : booked_late); /* see advance_possible */
+    uint64_t unsure =
+        (counter->pending + hr_checker_widen(loose->checker, HR_EXCUSE_HOLDS, counter->recent[UNREPORTED].held) +
+         booked_late + hr_checker_widen(loose->checker, HR_EXCUSE_HOT_LOOSE, counter->in_blocks)) *
+            presumption(loose, counter) +
+        refill(counter, ANSWER_NS);
     advance_possible(loose, counter);
     struct hr_rule rule = counter->possible_rule;
     rule.capacity += excess_over_side(loose, counter, query->region);
@@ -529,8 +549,11 @@ static void check_known(struct hr_loose_checker *loose, const struct hr_bounds_q
                         uint64_t units)
 {
     const struct hr_limit *limit = counter->limit;
-    if (!is_quota(counter) || loose->condition.links != HR_LOOSE_CUT || loose->condition.failovers > 0 ||
-        query->at - query->sent > ANSWER_NS || hr_limit_denies_early(limit)) {
+    const enum hr_excuse excuse = loose->condition.failovers > 0 ? HR_EXCUSE_OPEN_OUTAGE
+                                  : query->at - query->sent > ANSWER_NS
+                                      ? HR_EXCUSE_SLOW_ANSWER
+                                      : hr_excuse_if(hr_limit_denies_early(limit), HR_EXCUSE_DENIES_EARLY);
+    if (!is_quota(counter) || loose->condition.links != HR_LOOSE_CUT || hr_checker_waive(loose->checker, excuse)) {
         return;
     }
     uint64_t known = counter->total + counter->pending + counter->recent[UNREPORTED].held + counter->in_blocks;
@@ -601,11 +624,13 @@ static void note_peek(struct hr_loose_checker *loose, const struct hr_bounds_que
                       const struct hr_response_decision *decision)
 {
     const struct hr_response_row *row = hr_decision_row(decision, counter->limit->name);
-    if (row == NULL || may_have_fallen_back(loose, decision)) {
+    if (row == NULL ||
+        hr_checker_waive(loose->checker, hr_excuse_if(may_have_fallen_back(loose, decision), HR_EXCUSE_FALLBACK))) {
         return;
     }
     check_serves(loose, query, counter, row->remaining + 1);
-    if (loose->condition.links != HR_LOOSE_CUT) {
+    if (!hr_checker_waive(loose->checker,
+                          hr_excuse_if(loose->condition.links == HR_LOOSE_CUT, HR_EXCUSE_LOOSE_UNHEARD))) {
         check_bounded(loose, query, counter,
                       row->remaining - hr_min(row->remaining, counter->recent[IN_TRANSIT].certain[query->region]));
     }
@@ -621,6 +646,7 @@ static void note_decision(struct hr_loose_checker *loose, const struct hr_bounds
     bool has_fallen_back = decision->degraded && !is_presumed(decision);
     bool was_retried = may_have_fallen_back(loose, decision) || is_slow(query);
     struct usage usage = {.counter = index, .region = query->region, .possible = was_retried ? cost : 0};
+    hr_checker_widen(loose->checker, hr_query_silence_excuse(query, decision), usage.possible);
     if (!decision->allowed && !has_fallen_back && hr_span_equal(decision->decided_by, counter->limit->name)) {
         check_serves(loose, query, counter, cost);
         if (decision->degraded) {
@@ -629,21 +655,21 @@ static void note_decision(struct hr_loose_checker *loose, const struct hr_bounds
             check_known(loose, query, counter, cost);
         }
     } else if (decision->allowed || loose->condition.links == HR_LOOSE_UNRELIABLE) {
-        usage.possible += cost; /* a hold whose abort is lost stays charged */
+        usage.possible += decision->allowed ? cost : hr_checker_widen(loose->checker, HR_EXCUSE_LOST_ABORT, cost);
     } else {
         usage.held = cost;
     }
     if (query->adjusts == HR_ADJUST_CHARGE) {
         counter->debited_until = query->at + 1;
     }
-    if (decision->allowed && !decision->degraded && advance_certain(loose, counter, query->sent)) {
+    if (decision->allowed &&
+        !hr_checker_skip(loose->checker, HR_CHECK_LOOSE_BOUND,
+                         decision->degraded ? HR_EXCUSE_FALLBACK : advance_certain(loose, counter, query->sent))) {
         check_prompt(loose, query, counter, cost);
         check_bounded(loose, query, counter, cost);
         usage.certain = cost;
         keep_error(loose, hr_model_charge(&counter->certain, &counter->certain_rule, cost, fast_clock(query->sent),
                                           hr_decision_lease(decision, counter->limit)));
-    } else if (decision->allowed) {
-        hr_checker_skip(loose->checker, HR_CHECK_LOOSE_BOUND);
     }
     add_usage(loose, &usage);
 }
@@ -700,6 +726,7 @@ enum hr_err hr_loose_checker_note(struct hr_loose_checker *loose, enum hr_loose_
         case HR_LOOSE_LOST:
             counter->pending -= cost;
             cost *= is_slow(query) ? 2 : 1; /* as for a call with an answer */
+            hr_checker_widen(loose->checker, HR_EXCUSE_UNANSWERED, cost);
             add_usage(loose, &(struct usage){.counter = index, .region = query->region, .possible = cost});
             break;
         case HR_LOOSE_PEEKED:

@@ -98,6 +98,14 @@ static struct block *block_of(const struct hr_policy_checker *policy, uint32_t d
     return &policy->blocks[(size_t)domain * policy->config.universe->counter_count + counter];
 }
 
+static bool remembers(const struct hr_policy_checker *policy, uint32_t domain, const struct hr_limit *limit,
+                      hr_ns since)
+{
+    const struct hr_policy_checker_config *config = &policy->config;
+    return !hr_checker_waive(
+        config->checker, hr_excuse_if(!config->remembers(config->user, domain, limit, since), HR_EXCUSE_DURING_FAULTS));
+}
+
 /* --- resets and reports --- */
 
 void hr_policy_checker_begin_reset(struct hr_policy_checker *policy, const struct hr_shape *shape)
@@ -138,8 +146,8 @@ static bool was_cleared(const struct hr_policy_checker *policy, const struct hr_
 {
     const struct history *history = &policy->histories[touch->counter];
     return history->is_cleared && history->domain == query->domain && is_after_resets(history, query->sent) &&
-           policy->config.remembers(policy->config.user, query->domain,
-                                    &policy->config.universe->limits->limits[touch->limit], history->cleared_from);
+           remembers(policy, query->domain, &policy->config.universe->limits->limits[touch->limit],
+                     history->cleared_from);
 }
 
 void hr_policy_checker_report(struct hr_policy_checker *policy, const struct hr_policy_query *query, uint32_t status)
@@ -152,8 +160,7 @@ void hr_policy_checker_report(struct hr_policy_checker *policy, const struct hr_
         history->answered++;
         bool counts = step != NULL && hr_status_set_has(&limit->penalty->on_status, status) &&
                       query->at - history->cleared_from < (hr_ns)limit->penalty->within_ns - BLOCK_SLACK_NS &&
-                      was_cleared(policy, query, touch) &&
-                      policy->config.remembers(policy->config.user, query->domain, limit, query->sent);
+                      was_cleared(policy, query, touch) && remembers(policy, query->domain, limit, query->sent);
         if (counts && ++history->reports == step->after) {
             *block_of(policy, query->domain, touch->counter) =
                 (struct block){query->at, history->cleared_from + (hr_ns)step->for_ns - BLOCK_SLACK_NS};
@@ -171,8 +178,12 @@ static void judge_touch(struct hr_policy_checker *policy, const struct hr_policy
     struct block *block = block_of(policy, query->domain, touch->counter);
     struct history *history = &policy->histories[touch->counter];
     history->answered++;
-    bool was_blocked = query->sent > block->seen_at && query->at < block->until &&
-                       config->remembers(config->user, query->domain, limit, block->seen_at);
+    const bool is_in_block =
+        query->sent > block->seen_at && query->at < block->until + BLOCK_SLACK_NS && block->until != 0;
+    const bool was_blocked =
+        is_in_block &&
+        !hr_checker_waive(config->checker, hr_excuse_if(query->at >= block->until, HR_EXCUSE_BLOCK_ENDS_EARLY)) &&
+        remembers(policy, query->domain, limit, block->seen_at);
     if (was_blocked) {
         hr_checker_note(config->checker, HR_CHECK_POLICY, !told->allowed, query->at,
                         "%.*s, counter %u of domain %u: admitted %" PRId64 " ms before the end of its block",
@@ -202,7 +213,11 @@ void hr_policy_checker_answer(struct hr_policy_checker *policy, const struct hr_
                     "domain %u: a request whose rule is %.*s was %s by \"%.*s\"%s", query->domain, (int)rule.bytes,
                     rule.at, told->allowed ? "allowed" : "denied", (int)told->decided_by.bytes, told->decided_by.at,
                     told->degraded ? ", degraded" : "");
-    for (uint32_t i = 0; shape->has_penalty && !told->degraded && i < shape->touch_count; i++) {
+    if (!shape->has_penalty ||
+        hr_checker_waive(policy->config.checker, hr_excuse_if(told->degraded, HR_EXCUSE_FALLBACK))) {
+        return;
+    }
+    for (uint32_t i = 0; i < shape->touch_count; i++) {
         judge_touch(policy, query, &shape->touches[i], told);
     }
 }

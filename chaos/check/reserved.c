@@ -16,8 +16,8 @@ struct account {
 
 struct hr_reserved_checker {
     struct hr_reserved_config config;
-    bool is_excused[HR_SIM_REGIONS_MAX];
-    struct account accounts[]; /* of each region and counter */
+    enum hr_excuse excuses[HR_SIM_REGIONS_MAX]; /* the first of each region */
+    struct account accounts[];                  /* of each region and counter */
 };
 
 struct hr_reserved_checker *hr_reserved_new(const struct hr_reserved_config *config)
@@ -35,9 +35,11 @@ void hr_reserved_free(struct hr_reserved_checker *reserved)
     free(reserved);
 }
 
-void hr_reserved_excuse(struct hr_reserved_checker *reserved, uint32_t region)
+void hr_reserved_excuse(struct hr_reserved_checker *reserved, uint32_t region, enum hr_excuse excuse)
 {
-    reserved->is_excused[region] = true;
+    if (reserved->excuses[region] == HR_EXCUSE_NONE) {
+        reserved->excuses[region] = excuse;
+    }
 }
 
 static const struct hr_limit *limit_of(const struct hr_reserved_checker *reserved, const struct hr_sim_touch *touch)
@@ -72,9 +74,10 @@ static struct account *open_account(struct hr_reserved_checker *reserved, const 
     }
     const struct hr_rule *rule = &limit_of(reserved, touch)->rule;
     hr_ns end = hr_spending_end(rule, reserved->config.epoch + query->sent - clock_error);
-    if (reserved->is_excused[query->region] || account->was_reset || end < account->period_end ||
-        end <= reserved->config.epoch + query->at + clock_error) {
-        hr_checker_skip(reserved->config.checker, HR_CHECK_SPENT);
+    const bool is_at_edge = end < account->period_end || end <= reserved->config.epoch + query->at + clock_error;
+    if (hr_checker_skip(reserved->config.checker, HR_CHECK_SPENT, reserved->excuses[query->region]) ||
+        hr_checker_skip(reserved->config.checker, HR_CHECK_SPENT,
+                        account->was_reset ? HR_EXCUSE_CREDIT : hr_excuse_if(is_at_edge, HR_EXCUSE_PERIOD_EDGE))) {
         return NULL;
     }
     if (end != account->period_end) {

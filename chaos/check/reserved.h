@@ -34,7 +34,7 @@ void hr_reserved_judge_usage(struct hr_reserved_checker *reserved, const struct 
 /* An adjustment is sent. */
 void hr_reserved_adjust(struct hr_reserved_checker *reserved, const struct hr_bounds_query *query);
 
-/* Something has happened that the guarantee excludes, so the region is skipped from now on. */
-void hr_reserved_excuse(struct hr_reserved_checker *reserved, uint32_t region);
+/* Something has happened that the guarantee excludes, so the region is skipped from now on. NONE changes nothing. */
+void hr_reserved_excuse(struct hr_reserved_checker *reserved, uint32_t region, enum hr_excuse excuse);
 
 #endif

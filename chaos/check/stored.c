@@ -90,6 +90,7 @@ void hr_stored_credit(struct hr_stored_checker *stored, const struct hr_bounds_q
         if (query->adjusts == HR_ADJUST_REFUND) {
             account->refunded += touch->cost;
         } else { /* another region may hear of a reset at any later time */
+            hr_checker_widen(stored->config.checker, HR_EXCUSE_CREDIT, account->stored);
             clear(account);
             account->counts_from = is_shared(stored, touch) ? INT64_MAX : query->at + RESET_TAKES_NS;
         }
@@ -122,9 +123,13 @@ static void judge(struct hr_stored_checker *stored, const struct hr_bounds_query
         return;
     }
     const uint32_t regions = is_shared(stored, touch) ? UINT32_MAX : 1U << query->region;
-    if ((config->skipped_regions & regions) != 0 ||
-        account->period_end <= config->epoch + query->at + config->clock_error) {
-        hr_checker_skip(config->checker, HR_CHECK_STORED);
+    const uint32_t skipped = config->skipped_regions & regions;
+    const enum hr_excuse destroyed = config->is_deleted                      ? HR_EXCUSE_DELETED
+                                     : (skipped & ~config->old_regions) != 0 ? HR_EXCUSE_LOST_STORE
+                                                                             : HR_EXCUSE_OLD_LEVEL;
+    const bool may_have_ended = account->period_end <= config->epoch + query->at + config->clock_error;
+    if (hr_checker_skip(config->checker, HR_CHECK_STORED,
+                        skipped != 0 ? destroyed : hr_excuse_if(may_have_ended, HR_EXCUSE_PERIOD_EDGE))) {
         return;
     }
     const struct hr_span name = limit_of(stored, touch)->name;

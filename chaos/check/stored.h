@@ -21,6 +21,8 @@ struct hr_stored_config {
     bool shares_caps;         /* else each region has the whole of a global limit */
     hr_ns epoch;              /* the Unix time at which the run began */
     hr_ns clock_error;        /* of any region's time, at most */
+    uint32_t old_regions;     /* of skipped_regions, those that lose no store, but have small pools at an old level */
+    bool is_deleted;          /* skipped_regions has all, because the limits are deleted */
 };
 
 struct hr_stored_checker;

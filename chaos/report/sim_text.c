@@ -63,6 +63,23 @@ void hr_sim_print_usage(const struct hr_bill_tally *usage, FILE *out)
     }
 }
 
+static bool is_used(const struct hr_excused *excused)
+{
+    return excused->skipped + excused->waived + excused->widened > 0;
+}
+
+static void print_excused(const struct hr_excused excused[HR_EXCUSE_COUNT], FILE *out)
+{
+    (void)fprintf(out, "%-20s %12s %12s %12s   %s\n", "excused", "skipped", "waived", "widened", "ground");
+    for (enum hr_excuse excuse = HR_EXCUSE_NONE + 1; excuse < HR_EXCUSE_COUNT; excuse++) {
+        const struct hr_excused *one = &excused[excuse];
+        if (is_used(one)) {
+            (void)fprintf(out, "  %-18s %12" PRIu64 " %12" PRIu64 " %12" PRIu64 "   %s\n", hr_excuse_forms[excuse].name,
+                          one->skipped, one->waived, one->widened, hr_ground_name(hr_excuse_forms[excuse].ground));
+        }
+    }
+}
+
 const char *hr_sim_load_name(const struct hr_sim_options *options)
 {
     return options->traffic != NULL     ? options->traffic->about
@@ -219,6 +236,7 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
         }
         (void)fputc('\n', out);
     }
+    print_excused(outcome->excused, out);
     if (!has_failed && hr_sim_is_incomplete(told)) {
         const struct hr_caveats caveats = hr_sim_caveats(told);
         (void)fputs("\nverdict: passed", out);
@@ -347,6 +365,26 @@ static void json_latency(const struct hr_sim_outcome *outcome, struct hr_json *j
     hr_json_end_object(json);
 }
 
+static void json_excuses(const struct hr_sim_outcome *outcome, struct hr_json *json)
+{
+    hr_json_begin_array_at(json, "excuses");
+    for (enum hr_excuse excuse = HR_EXCUSE_NONE + 1; excuse < HR_EXCUSE_COUNT; excuse++) {
+        const struct hr_excuse_form *form = &hr_excuse_forms[excuse];
+        const struct hr_excused *one = &outcome->excused[excuse];
+        if (is_used(one)) {
+            hr_json_begin_object(json);
+            hr_json_string(json, "name", form->name);
+            hr_json_whole(json, "skipped", one->skipped);
+            hr_json_whole(json, "waived", one->waived);
+            hr_json_whole(json, "widened", one->widened);
+            hr_json_string(json, "ground", hr_ground_name(form->ground));
+            hr_json_string(json, "text", form->text);
+            hr_json_end_object(json);
+        }
+    }
+    hr_json_end_array(json);
+}
+
 static void json_counts(const struct hr_sim_outcome *outcome, struct hr_json *json)
 {
     const struct hr_sim_counts *counts = &outcome->counts;
@@ -391,6 +429,7 @@ void hr_sim_print_json(const struct hr_sim_told *told, FILE *out)
     json_strikes(told, json);
     json_timelines(told, json);
     json_latency(told->outcome, json);
+    json_excuses(told->outcome, json);
     hr_json_end_object(json);
     hr_json_end_line(json);
 }

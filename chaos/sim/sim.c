@@ -518,6 +518,7 @@ static void finish(struct hr_sim *sim, bool stops_early)
     struct hr_sim_outcome *outcome = sim->outcome;
     bool may_be_healed = hr_schedule_count_open(sim->schedule, sim->options->lasts_ns) == 0;
     bool goes_on = may_be_healed && (!stops_early || hr_checker_first(sim->checker) == HR_CHECK_COUNT);
+    hr_checker_waive(sim->checker, hr_excuse_if(!may_be_healed, HR_EXCUSE_NOT_AT_REST));
     if (goes_on) {
         check_healed(sim);
     }
@@ -529,6 +530,7 @@ static void finish(struct hr_sim *sim, bool stops_early)
     outcome->usage = *hr_ledger_tally(sim->ledger.book);
     outcome->first = hr_checker_first(sim->checker);
     memcpy(outcome->verdicts, hr_checker_verdicts(sim->checker), sizeof(outcome->verdicts));
+    memcpy(outcome->excused, hr_checker_excused(sim->checker), sizeof(outcome->excused));
     if (sim->err == HR_OK) {
         sim->err = hr_ledger_error(sim->ledger.book);
     }

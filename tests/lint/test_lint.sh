@@ -78,6 +78,7 @@ expect_report() {
 # plant SCRIPT FILE TEXT WANTED: appends TEXT, a printf format, to FILE and wants `FILE:ITS LAST LINE: WANTED`.
 plant() {
     make_clean_tree
+    mkdir -p "$(dirname "$tree/$2")"
     # shellcheck disable=SC2059 # the format is the point
     printf "$3" >>"$tree/$2"
     expect_report "$1" "$tree" "$2:$(wc -l <"$tree/$2"): $4"
@@ -118,7 +119,7 @@ plant check_layers.sh limiter/l.c '  #  include "node/core/n.h"\n' 'limiter/ mus
 plant check_layers.sh node/core/n.h '#include "tests/lib/t.h"\n' 'node/core/ must not include tests/'
 plant check_layers.sh node/core/n.h '#include "node/text/t.h"\n' 'node/core/ must not include node/text/'
 plant check_layers.sh chaos/sim/judges/j.c '#include "chaos/sim/cluster/c.h"\n' \
-    'judges/ must not include chaos/sim/cluster/'
+    'chaos/sim/judges/ must not include chaos/sim/cluster/'
 plant check_layers.sh base/a.c '#include "a.h"\n' '"a.h" is no path from the root'
 plant check_layers.sh node/core/n.h '#include "../base/a.h"\n' '"../base/a.h" is no path from the root'
 for pair in uv.h:uv nng/nng.h:nng lmdb.h:lmdb yaml.h:yaml jansson.h:jansson sodium.h:sodium sodium/core.h:sodium \

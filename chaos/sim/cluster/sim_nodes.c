@@ -176,7 +176,7 @@ void hr_sim_end_cleanly(struct hr_sim *sim, uint32_t node)
     }
     end_boot(sim, node);
     if (sim->bounds == NULL) {
-        hr_checker_crash(sim->checker, hr_sim_domain(sim, node), now); /* what is in memory alone is gone */
+        hr_checker_crash(sim->checker, hr_sim_domain(sim, node), true, now); /* what is in memory alone is gone */
     }
     hr_sim_lose_asks(sim, node);
 }
@@ -345,7 +345,7 @@ void hr_sim_crash(struct hr_sim *sim, uint32_t node)
     sim->crashed_at[member->region] = sim->at;
     hr_net_drop_node(sim->net, node);
     if (sim->bounds == NULL) {
-        hr_checker_crash(sim->checker, hr_sim_domain(sim, node), hr_sim_now(sim, member));
+        hr_checker_crash(sim->checker, hr_sim_domain(sim, node), false, hr_sim_now(sim, member));
     }
     hr_sim_lose_asks(sim, node);
 }

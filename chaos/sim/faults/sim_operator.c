@@ -352,7 +352,7 @@ static void lose_region(struct hr_sim *sim, uint32_t index)
     hr_bounds_lose_region(sim->bounds, index);
     for (uint32_t i = 0; i < sim->universe->counter_count; i++) {
         if (hr_limit_is_loose(&sim->universe->limits->limits[sim->universe->counter_limits[i]])) {
-            hr_ledger_restart_counter(sim->ledger.book, i);
+            hr_ledger_restart_counter(sim->ledger.book, i, HR_EXCUSE_LOST_REGION);
         }
     }
     if (sim->balance != NULL) {
@@ -571,7 +571,7 @@ static void check_patience(struct hr_sim *sim)
         has_reason |= member->is_isolated ||
                       (ops->waits_for == ADOPTION && !member->is_held && edits_of(member) != 1U << HR_EDIT_NONE);
     }
-    if (has_reason) {
+    if (hr_checker_waive(sim->checker, hr_excuse_if(has_reason, HR_EXCUSE_UNSETTLED))) {
         ops->waits_since = sim->at;
     }
     hr_sim_place_print(ops->waits_at, sim->options->shape, place);
@@ -659,7 +659,7 @@ static void forget_deleted(struct hr_sim *sim)
     for (uint32_t i = 0; i < sim->universe->counter_count && has_deleted; i++) {
         if (hr_edit_changes(HR_EDIT_DROP, &sim->universe->limits->limits[sim->universe->counter_limits[i]])) {
             hr_bounds_restart_counter(sim->bounds, i);
-            hr_ledger_restart_counter(sim->ledger.book, i);
+            hr_ledger_restart_counter(sim->ledger.book, i, HR_EXCUSE_DELETED);
         }
     }
     sim->loose.condition.may_lose_all |= has_deleted;

@@ -73,6 +73,23 @@ static bool may_have_gained(const struct hr_denials *denials, const struct hr_sh
     return may;
 }
 
+/* Why a request may be admitted although a denial from that time still covers it, or NONE. */
+static enum hr_excuse excuse_for_room(const struct hr_denials *denials, const struct hr_bounds *bounds,
+                                      const struct hr_bounds_query *query, const struct hr_response_decision *told,
+                                      hr_ns denied_at)
+{
+    if (bounds == NULL) {
+        return HR_EXCUSE_OTHER_LIMITS;
+    }
+    if (told->degraded) {
+        return HR_EXCUSE_FALLBACK;
+    }
+    if (may_have_gained(denials, query->shape)) {
+        return HR_EXCUSE_UNCERTAIN_COUNT;
+    }
+    return hr_excuse_if(!hr_bounds_was_calm(bounds, query->region, denied_at), HR_EXCUSE_DURING_FAULTS);
+}
+
 static bool counts_denials(const struct hr_denials *denials, const struct hr_shape *shape)
 {
     bool counts = shape->has_penalty;
@@ -88,8 +105,8 @@ void hr_denials_answer(struct hr_denials *denials, const struct hr_bounds *bound
     struct denial *denial =
         denial_of(denials, query->region, (size_t)(query->shape - denials->config.universe->shapes));
     bool is_covered = query->sent > denial->heard_at && query->at < denial->expires_at;
-    if (is_covered && bounds != NULL && !told->degraded && !may_have_gained(denials, query->shape) &&
-        hr_bounds_was_calm(bounds, query->region, denial->sent_at)) {
+    if (is_covered &&
+        !hr_checker_waive(denials->config.checker, excuse_for_room(denials, bounds, query, told, denial->sent_at))) {
         hr_checker_note(denials->config.checker, HR_CHECK_DENIES, !told->allowed, query->at,
                         "a client would have denied an admitted request from memory, for %" PRId64 " ms more",
                         (denial->expires_at - query->at) / HR_NS_PER_MS);

@@ -82,6 +82,7 @@ static void end_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask, c
     if (!ask->is_booked) {
         note(sim, event, query);
     } else if (event == HR_LOOSE_LOST || !hr_sim_was_calm(sim, query->region, ask->sent_at)) {
+        hr_checker_widen(sim->checker, HR_EXCUSE_RETRY, 1);
         note(sim, HR_LOOSE_SENT, query);
         note(sim, HR_LOOSE_LOST, query);
     }

@@ -64,7 +64,8 @@ static bool were_apart(const struct hr_sim *sim, hr_ns since)
 /* Presumed usage is given back afterwards, so answers show a short false partition only by chance. */
 void hr_sim_check_sides(struct hr_sim *sim)
 {
-    if (sim->balance == NULL || were_apart(sim, sim->at)) {
+    if (sim->balance == NULL ||
+        hr_checker_waive(sim->checker, hr_excuse_if(were_apart(sim, sim->at), HR_EXCUSE_UNSETTLED))) {
         return;
     }
     for (const struct hr_sim_member *member = sim->members; member < sim->members + sim->node_count; member++) {
@@ -96,6 +97,8 @@ void hr_sim_balance_note(struct hr_sim *sim, enum hr_loose_event event, const st
 {
     hr_sim_balance_watch(sim);
     if (sim->balance == NULL) {
+        hr_checker_waive(sim->checker, hr_excuse_if(sim->options->has_operator && event == HR_LOOSE_DECIDED,
+                                                    HR_EXCUSE_DURING_FAULTS));
         return;
     }
     struct hr_balance_doubts doubts = {

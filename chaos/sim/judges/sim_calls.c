@@ -143,6 +143,7 @@ static bool is_repeat(struct hr_sim *sim, const struct hr_sim_query *ask, struct
     uint64_t hash = hr_plain_hash(result.at, result.bytes, 0);
     bool is_known = first->id == ask->id && first->node == ask->node;
     bool is_kept = first->crashes == ask->crashes || first->hash == hash;
+    hr_checker_waive(sim->checker, hr_excuse_if(is_known && !is_kept, HR_EXCUSE_CRASH_FORGETS));
     hr_ns age = now.steady - first->at;
     if (!is_known || !is_kept) {
         *first = (struct hr_first_answer){.id = ask->id,
@@ -177,7 +178,7 @@ static bool is_known_otherwise(struct hr_first_answer *first, uint64_t hash)
 /* The same in a cluster, where the retry may have come to another node. While anything strikes, a retry
  * may not find the first answer. A wrong file may lead a retry to another owner. */
 static bool is_repeat_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_span result,
-                                 bool had_wrong_file)
+                                 enum hr_excuse limits_excuse)
 {
     struct hr_first_answer *first = first_answer_of(sim, ask->id);
     uint64_t hash = hr_plain_hash(result.at, result.bytes, 0);
@@ -192,7 +193,8 @@ static bool is_repeat_in_cluster(struct hr_sim *sim, const struct hr_sim_query *
         return false;
     }
     sim->outcome->counts.repeated++;
-    if (!first->degraded && !had_wrong_file && hr_bounds_was_calm(sim->bounds, region, first->at)) {
+    const bool may_be_forgotten = first->degraded || !hr_bounds_was_calm(sim->bounds, region, first->at);
+    if (!hr_checker_waive(sim->checker, may_be_forgotten ? HR_EXCUSE_RETRY : limits_excuse)) {
         hr_checker_note(sim->checker, HR_CHECK_ONCE, first->hash == hash, sim->at,
                         "%s gave a request with an id another answer than %s, %" PRId64 " ms before",
                         sim->members[ask->node].name, sim->members[first->node].name,
@@ -223,8 +225,10 @@ static void count_decision(struct hr_sim *sim, const struct hr_sim_query *ask, s
         return;
     }
     answers->skipped++;
-    if (!sim->told.allowed) {
-        hr_checker_skip(sim->checker, HR_CHECK_DENIES);
+    if (sim->told.allowed) {
+        hr_checker_waive(sim->checker, finding.excuse);
+    } else {
+        hr_checker_skip(sim->checker, HR_CHECK_DENIES, finding.excuse);
     }
 }
 
@@ -254,8 +258,7 @@ static void judge_look_in_cluster(struct hr_sim *sim, const struct hr_sim_query 
     if (ask->whole_of != NULL) {
         return;
     }
-    if (query->has_other_limits) {
-        hr_checker_skip(sim->checker, ask->check);
+    if (hr_checker_skip(sim->checker, ask->check, hr_query_limits_excuse(query))) {
         return;
     }
     (void)hr_sim_ledger_note(sim, HR_LOOSE_PEEKED, query);
@@ -295,7 +298,7 @@ static bool judge_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask,
         judge_look_in_cluster(sim, ask, &query);
         return false;
     }
-    bool is_repeated = ask->id != 0 && is_repeat_in_cluster(sim, ask, result, query.has_other_limits);
+    bool is_repeated = ask->id != 0 && is_repeat_in_cluster(sim, ask, result, hr_query_limits_excuse(&query));
     struct hr_ledger_finding finding = book_answer(sim, ask, is_repeated);
     hr_sim_balance_note(sim, is_repeated ? HR_LOOSE_REPEATED : HR_LOOSE_DECIDED, &query);
     if (query.has_other_limits) { /* the models know only the right ones */
@@ -303,6 +306,7 @@ static bool judge_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask,
     } else if (is_repeated) {
         /* A crash forgets the last ids, and a retry that is decided again may get an equal answer. */
         bool may_be_new = sim->told.allowed && sim->crashed_at[query.region] >= query.sent;
+        hr_checker_widen(sim->checker, HR_EXCUSE_RETRY, may_be_new && sim->loose.checker != NULL);
         hr_sim_loose_note(sim, may_be_new ? HR_LOOSE_LOST : HR_LOOSE_REPEATED, &query);
     } else {
         check_bounds(sim, ask, &query, &finding);
@@ -376,6 +380,7 @@ void hr_sim_judge_release(struct hr_sim *sim, const struct hr_sim_query *ask, st
     bool is_deferred = false; /* the owner is silent, and may hold the slot until its ttl */
     if (hr_unpack_flag(result, HR_SPAN("released"), &was_there) != HR_OK ||
         (hr_unpack_flag(result, HR_SPAN("degraded"), &is_deferred) == HR_OK && is_deferred)) {
+        hr_checker_waive(sim->checker, hr_excuse_if(is_deferred, HR_EXCUSE_FALLBACK));
         return;
     }
     hr_sim_ledger_release(sim, HR_LOOSE_DECIDED, ask);

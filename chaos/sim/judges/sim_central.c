@@ -49,8 +49,9 @@ static struct hr_central_event event_of(const struct hr_sim *sim, const struct h
 static void check_central(struct hr_sim *sim, struct hr_central_verdict central, bool is_exact)
 {
     bool is_same = central.is_allowed == sim->told.allowed;
-    if (!central.is_comparable || (!is_same && !is_exact)) {
-        hr_checker_skip(sim->checker, HR_CHECK_CENTRAL);
+    if (hr_checker_skip(sim->checker, HR_CHECK_CENTRAL,
+                        !central.is_comparable ? HR_EXCUSE_OTHER_HISTORY
+                                               : hr_excuse_if(!is_same && !is_exact, HR_EXCUSE_UNCERTAIN_COUNT))) {
         return;
     }
     hr_checker_note(sim->checker, HR_CHECK_CENTRAL, is_same, sim->at, "a request that a central limiter %s was %s%.*s",

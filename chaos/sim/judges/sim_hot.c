@@ -165,7 +165,8 @@ static bool accounts_for(const struct hr_sim *sim, uint32_t node, const struct h
 {
     const struct hr_sim_member *member = &sim->members[node];
     uint32_t worker = hr_slice_of(hr_place_partition(block->counter), member->node.config.workers);
-    return sim->at - member->started_at < HR_HOT_LIFETIME_NS ||
+    return hr_checker_waive(sim->checker,
+                            hr_excuse_if(sim->at - member->started_at < HR_HOT_LIFETIME_NS, HR_EXCUSE_CRASH_FORGETS)) ||
            has_record(&hr_core_hot(member->node.cores[worker])->grantor.outstanding, block);
 }
 
@@ -173,7 +174,9 @@ static void check_block(struct hr_sim *sim, uint32_t holder, const struct hr_hot
 {
     uint32_t nodes = sim->options->shape.nodes, first = holder / nodes * nodes;
     for (uint32_t i = first; i < first + nodes; i++) {
-        if (owns(sim, i, block->counter) && sim->members[i].cluster_id == sim->members[holder].cluster_id) {
+        if (owns(sim, i, block->counter) &&
+            !hr_checker_waive(sim->checker, hr_excuse_if(sim->members[i].cluster_id != sim->members[holder].cluster_id,
+                                                         HR_EXCUSE_FOUNDED_TWICE))) {
             hr_checker_note(sim->checker, HR_CHECK_BLOCKS, accounts_for(sim, i, block), sim->at,
                             "%s may spend %" PRIu64 " units that their owner %s does not count as outstanding",
                             sim->members[holder].name, block->granted - block->spent, sim->members[i].name);

@@ -27,7 +27,7 @@ static void judge(struct hr_sim *sim)
 bool hr_sim_await_idle(struct hr_sim *sim, hr_ns audited_at)
 {
     if (sim->ops != NULL && !hr_sim_operator_is_done(sim)) {
-        hr_checker_skip(sim->checker, HR_CHECK_IDLE);
+        hr_checker_skip(sim->checker, HR_CHECK_IDLE, HR_EXCUSE_NOT_AT_REST);
         return false;
     }
     hr_ns until = hr_max(sim->options->lasts_ns + WATCHED_NS_MIN, hr_sim_recovered_at(sim));

@@ -79,7 +79,8 @@ void hr_sim_check_overrides(struct hr_sim *sim)
 void hr_sim_check_prompt_override(struct hr_sim *sim, uint32_t k)
 {
     const hr_ns changed_at = sim->overrides->keys[k].changed_at;
-    if (sim->loose.checker != NULL && changed_at > sim->loose.outage_at && sim->at - changed_at >= REACHES_NS) {
+    if (sim->loose.checker != NULL && sim->at - changed_at >= REACHES_NS &&
+        !hr_checker_waive(sim->checker, hr_excuse_if(changed_at <= sim->loose.outage_at, HR_EXCUSE_UNSETTLED))) {
         check_key(sim, k);
     }
 }
@@ -107,8 +108,10 @@ void hr_sim_judge_override(struct hr_sim *sim, const struct hr_sim_query *ask)
 {
     uint32_t region = sim->members[ask->node].region;
     uint64_t shown = sim->told.row_count == 1 ? sim->told.rows[0].limit : 0;
-    if (!sim->told.degraded && ask->override.change == sim->overrides->keys[ask->override.key].change_count &&
-        ask->override.limit == hr_sim_expected_override(sim, region, ask->override.key)) {
+    const bool has_changed = ask->override.change != sim->overrides->keys[ask->override.key].change_count ||
+                             ask->override.limit != hr_sim_expected_override(sim, region, ask->override.key);
+    if (!hr_checker_waive(sim->checker,
+                          sim->told.degraded ? HR_EXCUSE_FALLBACK : hr_excuse_if(has_changed, HR_EXCUSE_UNSETTLED))) {
         hr_checker_note(sim->checker, HR_CHECK_OVERRIDES, shown == ask->override.limit, sim->at,
                         "%s gives %s a limit of %" PRIu64 ", not %" PRIu64, sim->members[ask->node].name,
                         sim->overrides->keys[ask->override.key].value, shown, ask->override.limit);

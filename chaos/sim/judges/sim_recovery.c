@@ -48,7 +48,8 @@ void hr_sim_judge_recovered_answer(struct hr_sim *sim, const struct hr_sim_query
     }
     /* Generated requests may lack an attribute. `no-false-overload` judges the refusals for overload. */
     if (fault != NULL && (fault->code == HR_CODE_INVALID_ARGUMENT || hr_fault_is_overload(fault))) {
-        hr_checker_skip(sim->checker, HR_CHECK_ANSWERS_RECOVER);
+        hr_checker_skip(sim->checker, HR_CHECK_ANSWERS_RECOVER,
+                        hr_fault_is_overload(fault) ? HR_EXCUSE_BACKLOG : HR_EXCUSE_INVALID_REQUEST);
         return;
     }
     const char *name = sim->members[ask->node].name;
@@ -63,7 +64,7 @@ void hr_sim_judge_recovered_answer(struct hr_sim *sim, const struct hr_sim_query
     bool is_degraded = false;
     const bool is_exact = hr_unpack_flag(result, HR_SPAN("degraded"), &is_degraded) != HR_OK || !is_degraded;
     if (!is_exact && may_still_presume(sim, ask, result)) {
-        hr_checker_skip(sim->checker, HR_CHECK_ANSWERS_RECOVER);
+        hr_checker_skip(sim->checker, HR_CHECK_ANSWERS_RECOVER, HR_EXCUSE_PRESUMED_EXPIRES);
         return;
     }
     hr_checker_note(sim->checker, HR_CHECK_ANSWERS_RECOVER, is_exact, sim->at,
@@ -146,16 +147,18 @@ static bool may_have_forfeited(const struct hr_sim *sim, uint32_t region)
     return may;
 }
 
-/* True for a problem that does not end with the faults. The simulator's pools are smaller than a daemon's. */
-static bool may_stay(const struct hr_sim *sim, uint32_t region, enum hr_problem_kind kind)
+/* Why a problem does not end with the faults, or NONE. */
+static enum hr_excuse excuse_for_problem(const struct hr_sim *sim, uint32_t region, enum hr_problem_kind kind)
 {
     if (kind == HR_PROBLEM_OVERLOADED) {
-        return sim->at < sim->overloaded_until[region] + HR_OVERLOADED_NS;
+        return hr_excuse_if(sim->at < sim->overloaded_until[region] + HR_OVERLOADED_NS,
+                            sim->at < sim->flooded_until[region] + HR_OVERLOADED_NS ? HR_EXCUSE_OVERLOAD
+                                                                                    : HR_EXCUSE_BACKLOG);
     }
     if (kind == HR_PROBLEM_SHARE_FORFEITED) {
-        return may_have_forfeited(sim, region);
+        return hr_excuse_if(may_have_forfeited(sim, region), HR_EXCUSE_FORFEIT);
     }
-    return kind == HR_PROBLEM_MEMORY_SHORT;
+    return hr_excuse_if(kind == HR_PROBLEM_MEMORY_SHORT, HR_EXCUSE_SMALL_SIMULATION);
 }
 
 static void judge_problems(struct hr_sim *sim, const struct hr_sim_member *member)
@@ -167,11 +170,13 @@ static void judge_problems(struct hr_sim *sim, const struct hr_sim_member *membe
         return;
     }
     uint32_t first = 0;
-    while (first < problems.count && may_stay(sim, member->region, problems.all[first].kind)) {
+    while (first < problems.count &&
+           excuse_for_problem(sim, member->region, problems.all[first].kind) != HR_EXCUSE_NONE) {
         first++;
     }
     if (first > 0 && first == problems.count) {
-        hr_checker_skip(sim->checker, HR_CHECK_PROBLEMS_END);
+        hr_checker_skip(sim->checker, HR_CHECK_PROBLEMS_END,
+                        excuse_for_problem(sim, member->region, problems.all[0].kind));
         return;
     }
     hr_checker_note(sim->checker, HR_CHECK_PROBLEMS_END, problems.count == 0, sim->at,
@@ -214,6 +219,6 @@ void hr_sim_end_recovery(struct hr_sim *sim)
         return;
     }
     for (enum hr_check check = HR_CHECK_ANSWERS_RECOVER; check <= HR_CHECK_PROBLEMS_END; check++) {
-        hr_checker_skip(sim->checker, check);
+        hr_checker_skip(sim->checker, check, HR_EXCUSE_NOT_AT_REST);
     }
 }

@@ -12,14 +12,18 @@
 static void watch_exceptions(struct hr_sim *sim, uint32_t region)
 {
     const struct hr_ledger_marks *marks = &sim->ledger.conditions[region].marks;
-    bool is_excused = marks->uncopied > 0 || marks->wipes > 0 || sim->ops != NULL ||
-                      (sim->bounds != NULL && hr_sim_marks(sim, region).is_apart);
+    const enum hr_excuse excuse =
+        marks->wipes > 0      ? HR_EXCUSE_LOST_STORE
+        : marks->uncopied > 0 ? HR_EXCUSE_BOTH_COPIES
+        : sim->ops != NULL
+            ? HR_EXCUSE_OTHER_LIMITS
+            : hr_excuse_if(sim->bounds != NULL && hr_sim_marks(sim, region).is_apart, HR_EXCUSE_FOUNDED_TWICE);
+    hr_reserved_excuse(sim->reserved, region, excuse);
     const bool may_have_followed = sim->steps.followed.min_ns != sim->steps.followed.max_ns;
     for (uint32_t i = 0; i < sim->options->shape.nodes && may_have_followed; i++) {
-        is_excused |= sim->members[region * sim->options->shape.nodes + i].stepped_until > 0;
-    }
-    if (is_excused) {
-        hr_reserved_excuse(sim->reserved, region);
+        if (sim->members[region * sim->options->shape.nodes + i].stepped_until > 0) {
+            hr_reserved_excuse(sim->reserved, region, HR_EXCUSE_CLOCK_STEP);
+        }
     }
 }
 

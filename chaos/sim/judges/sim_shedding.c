@@ -19,7 +19,7 @@
 
 void hr_sim_note_flood(struct hr_sim *sim, uint32_t region)
 {
-    sim->overloaded_until[region] = sim->at + FLOOD_DRAINS_NS;
+    sim->overloaded_until[region] = sim->flooded_until[region] = sim->at + FLOOD_DRAINS_NS;
 }
 
 static void watch_backlog(struct hr_sim *sim, const struct hr_sim_member *member)
@@ -50,7 +50,8 @@ void hr_sim_judge_shedding(struct hr_sim *sim, const struct hr_sim_query *ask, c
     const struct hr_sim_member *member = &sim->members[ask->node];
     watch_backlog(sim, member);
     if (ask->sent_at < sim->overloaded_until[member->region]) {
-        hr_checker_skip(sim->checker, HR_CHECK_SHEDS);
+        hr_checker_skip(sim->checker, HR_CHECK_SHEDS,
+                        ask->sent_at < sim->flooded_until[member->region] ? HR_EXCUSE_OVERLOAD : HR_EXCUSE_BACKLOG);
         return;
     }
     hr_checker_note(sim->checker, HR_CHECK_SHEDS, fault == NULL || !hr_fault_is_overload(fault), sim->at,

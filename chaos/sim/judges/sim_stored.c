@@ -23,19 +23,21 @@ static uint32_t regions_with(const struct hr_sim *sim, uint64_t kinds)
     return regions;
 }
 
-static uint32_t skipped_regions(const struct hr_sim *sim)
+static uint32_t wiped_regions(const struct hr_sim *sim)
 {
     const uint64_t wipes = HR_STRIKE_BIT(HR_STRIKE_LOSE_STORE) | HR_STRIKE_BIT(HR_STRIKE_WIPE_MAJORITY) |
                            HR_STRIKE_BIT(HR_STRIKE_LIMITS_MISSING) | HR_STRIKE_BIT(HR_STRIKE_WIPE) |
                            HR_STRIKE_BIT(HR_STRIKE_LATE_SEEDS) | HR_STRIKE_BIT(HR_STRIKE_WIPE_RESHARD) |
                            HR_STRIKE_BIT(HR_STRIKE_RESTORE) | HR_STRIKE_BIT(HR_STRIKE_RETIRE) |
                            HR_STRIKE_BIT(HR_STRIKE_LOSE_REGION);
-    if (regions_with(sim, HR_STRIKE_BIT(HR_STRIKE_DELETE)) != 0) {
-        return UINT32_MAX;
-    }
-    /* Level 6 has no receipts, so it drops what a hand-over had no room for. */
-    return regions_with(sim, wipes) | (regions_with(sim, HR_STRIKE_BIT(HR_STRIKE_DOWNGRADE)) &
-                                       regions_with(sim, HR_STRIKE_BIT(HR_STRIKE_SMALL_POOLS)));
+    return regions_with(sim, wipes);
+}
+
+/* Level 6 has no receipts, so it drops what a hand-over had no room for. */
+static uint32_t old_regions(const struct hr_sim *sim)
+{
+    return regions_with(sim, HR_STRIKE_BIT(HR_STRIKE_DOWNGRADE)) &
+           regions_with(sim, HR_STRIKE_BIT(HR_STRIKE_SMALL_POOLS));
 }
 
 static hr_ns clock_error(const struct hr_sim *sim)
@@ -52,11 +54,14 @@ static hr_ns clock_error(const struct hr_sim *sim)
 enum hr_err hr_sim_stored_init(struct hr_sim *sim)
 {
     const struct hr_sim_shape shape = sim->options->shape;
+    const bool is_deleted = regions_with(sim, HR_STRIKE_BIT(HR_STRIKE_DELETE)) != 0;
     sim->stored.checker = hr_stored_new(&(struct hr_stored_config){
         .space = sim->universe,
         .checker = sim->checker,
         .regions = shape.regions,
-        .skipped_regions = skipped_regions(sim),
+        .skipped_regions = is_deleted ? UINT32_MAX : wiped_regions(sim) | old_regions(sim),
+        .is_deleted = is_deleted,
+        .old_regions = old_regions(sim) & ~wiped_regions(sim),
         .shares_caps = shape.regions > 1 && shape.nodes > 1,
         .epoch = hr_sim_epoch(sim),
         .clock_error = clock_error(sim),
@@ -90,7 +95,10 @@ void hr_sim_stored_note(struct hr_sim *sim, enum hr_loose_event event, const str
     } else if (event == HR_LOOSE_PEEKED && sim->stored.is_at_rest) {
         hr_stored_judge_peek(sim->stored.checker, query, &sim->told);
     } else if (event == HR_LOOSE_DECIDED && query->adjusts == HR_ADJUST_NONE && sim->told.allowed &&
-               !sim->told.degraded && !query->was_admitted && is_calm_since(sim, query->sent)) {
+               !query->was_admitted &&
+               !hr_checker_waive(sim->checker, sim->told.degraded ? HR_EXCUSE_FALLBACK
+                                                                  : hr_excuse_if(!is_calm_since(sim, query->sent),
+                                                                                 HR_EXCUSE_GREATER_COUNT))) {
         hr_stored_admit(sim->stored.checker, query);
     }
 }

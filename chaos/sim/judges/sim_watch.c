@@ -142,8 +142,11 @@ static void check_owners(struct hr_sim *sim, uint32_t region)
 {
     uint32_t owners = 0;
     uint32_t partition = find_owners(sim, region, false, &owners);
-    hr_checker_note(sim->checker, HR_CHECK_OWNER, partition == HR_PARTITIONS || !is_one_cluster_id(sim, region),
-                    sim->at, "region %u: %u nodes answer for partition %u", region, owners, partition);
+    hr_checker_note(
+        sim->checker, HR_CHECK_OWNER,
+        partition == HR_PARTITIONS ||
+            hr_checker_waive(sim->checker, hr_excuse_if(!is_one_cluster_id(sim, region), HR_EXCUSE_FOUNDED_TWICE)),
+        sim->at, "region %u: %u nodes answer for partition %u", region, owners, partition);
 }
 
 /* No simulated node is its own first seed, so one that has met nobody founds nothing. Nor does it use the fallback,
@@ -266,6 +269,7 @@ void hr_sim_check_healed(struct hr_sim *sim)
     for (uint32_t i = 0; i < sim->node_count; i++) {
         are_up = are_up && (is_awake(sim, i) || sim->members[i].is_held);
     }
+    hr_checker_waive(sim->checker, hr_excuse_if(!is_far, HR_EXCUSE_NOT_AT_REST));
     if (!are_up || !is_near) {
         return; /* that is told as such, or too early to be told */
     }

@@ -57,8 +57,8 @@ void hr_sim_audit_ledger(struct hr_sim *sim, uint32_t shape)
         if (sim->at - sim->options->lasts_ns < PATIENCE_NS) {
             hr_sim_put(sim, sim->at + HR_NS_PER_S, HR_SIM_LEDGER, 0, 0);
         } else {
-            hr_checker_skip(sim->checker, HR_CHECK_USAGE);
-            hr_checker_skip(sim->checker, HR_CHECK_STORED);
+            hr_checker_skip(sim->checker, HR_CHECK_USAGE, HR_EXCUSE_NOT_AT_REST);
+            hr_checker_skip(sim->checker, HR_CHECK_STORED, HR_EXCUSE_NOT_AT_REST);
             sim->ends_at = sim->at;
         }
         return;

@@ -48,8 +48,9 @@ static void begin_audit(struct hr_sim *sim, uint32_t running, uint32_t done)
 void hr_sim_balance_audit(struct hr_sim *sim, uint32_t done)
 {
     uint32_t running = 0;
-    if (sim->balance == NULL || !hr_sim_operator_is_done(sim) ||
-        sim->at - sim->struck_at < HR_SIM_BALANCE_RECOVERS_NS) {
+    const bool is_at_rest = hr_sim_operator_is_done(sim) && sim->at - sim->struck_at >= HR_SIM_BALANCE_RECOVERS_NS;
+    if (hr_checker_waive(sim->checker, sim->balance == NULL ? HR_EXCUSE_DURING_FAULTS
+                                                            : hr_excuse_if(!is_at_rest, HR_EXCUSE_NOT_AT_REST))) {
         return;
     }
     for (uint32_t i = 0; i < sim->options->shape.regions; i++) {

@@ -23,7 +23,7 @@ static void check_region(struct hr_sim *sim, uint32_t region, struct hr_sim_sign
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
         is_calm &= hr_sim_node_is_up(&sim->members[i].node);
     }
-    if (!is_calm) {
+    if (hr_checker_waive(sim->checker, hr_excuse_if(!is_calm, HR_EXCUSE_UNSETTLED))) {
         return;
     }
     for (struct hr_sim_member *member = &sim->members[region * nodes]; member < &sim->members[(region + 1) * nodes];

@@ -60,6 +60,7 @@ struct hr_sim_outcome {
     hr_ns ended_at;      /* the end, or where it was stopped at the first violation */
     enum hr_check first; /* violated; HR_CHECK_COUNT: none was */
     struct hr_verdict verdicts[HR_CHECK_COUNT];
+    struct hr_excused excused[HR_EXCUSE_COUNT];
     struct hr_sim_counts counts;
     struct hr_bill_tally usage; /* of the audit after the run */
     struct hr_sim_net_counts net;

@@ -23,7 +23,8 @@ struct hr_bounds_query hr_sim_query_of(const struct hr_sim *sim, const struct hr
         .max_wait_ms = ask->max_wait_ms,
         .age_ns = ask->charged_at != 0 ? (ask->sent_at - ask->charged_at) / HR_NS_PER_MS * HR_NS_PER_MS : 0,
     };
-    query.has_other_limits = hr_sim_had_wrong_file(sim, &query) || hr_sim_had_small_pools(sim, &query);
+    query.has_small_pools = hr_sim_had_small_pools(sim, &query);
+    query.has_other_limits = query.has_small_pools || hr_sim_had_wrong_file(sim, &query);
     query.is_misconfigured = query.has_other_limits && !sim->options->has_operator;
     return query;
 }

@@ -305,6 +305,7 @@ struct hr_sim {
     struct hr_schedule *schedule;               /* the run's own copy, which sim_triggers.c changes */
     hr_ns crashed_at[HR_SIM_REGIONS_MAX];       /* the last crash of a node of each region */
     hr_ns overloaded_until[HR_SIM_REGIONS_MAX]; /* 0: it has never been */
+    hr_ns flooded_until[HR_SIM_REGIONS_MAX];    /* likewise, by the fault `overload` */
     struct hr_sim_phases phases;
     hr_ns at, ends_at; /* the latter is after `lasts_ns` while the ledger is audited */
     uint64_t trace;

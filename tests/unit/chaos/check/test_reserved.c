@@ -111,13 +111,16 @@ static void each_region_and_period_has_its_own_count(void **state)
 static void an_excused_region_and_a_counter_that_was_reset_count_as_skipped(void **state)
 {
     (void)state;
-    hr_reserved_excuse(reserved, 0);
+    hr_reserved_excuse(reserved, 0, HR_EXCUSE_LOST_STORE);
+    hr_reserved_excuse(reserved, 0, HR_EXCUSE_NONE);
     assert_true(admits(11));
     query.region = 1;
     assert_false(admits(11));
     adjust(HR_ADJUST_RESET);
     assert_true(shows(0));
     assert_int_equal(verdict()->skipped, 12);
+    assert_int_equal(hr_checker_excused(checker)[HR_EXCUSE_LOST_STORE].skipped, 11);
+    assert_int_equal(hr_checker_excused(checker)[HR_EXCUSE_CREDIT].skipped, 1);
 }
 
 static void another_limit_is_not_checked(void **state)

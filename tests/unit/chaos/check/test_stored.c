@@ -24,7 +24,7 @@ static int set_up(void **state)
     space = hr_key_space_of_customers(limits, 1, 1, &problem);
     assert_non_null(space);
     checker = hr_checker_new(&(struct hr_checker_config){.universe = space, .domains = 1});
-    stored = hr_stored_new(&(struct hr_stored_config){space, checker, 2, 0, true, 100 * DAY_NS, HR_NS_PER_S});
+    stored = hr_stored_new(&(struct hr_stored_config){space, checker, 2, 0, true, 100 * DAY_NS, HR_NS_PER_S, 0, false});
     query = (struct hr_bounds_query){.shape = space->shapes, .sent = DAY_NS / 2, .at = DAY_NS / 2};
     return 0;
 }

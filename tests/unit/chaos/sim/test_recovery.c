@@ -75,6 +75,35 @@ static void only_the_backlog_of_a_long_pause_is_skipped(void **state)
     run(one_region, 2000, "8s 3s pause eu");
     const struct hr_verdict *verdict = &outcome.verdicts[HR_CHECK_SHEDS];
     assert_in_range(verdict->skipped, 1000, verdict->checked / 3);
+    assert_true(outcome.excused[HR_EXCUSE_BACKLOG].skipped >= verdict->skipped);
+    assert_int_equal(outcome.excused[HR_EXCUSE_OVERLOAD].skipped, 0);
+}
+
+static void each_skipped_case_has_one_excuse(void **state)
+{
+    (void)state;
+    run(one_region, 30, "6s 3s crash eu-1");
+    uint64_t by_invariants = 0, by_excuses = 0;
+    for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
+        by_invariants += outcome.verdicts[check].skipped;
+    }
+    for (enum hr_excuse excuse = HR_EXCUSE_NONE + 1; excuse < HR_EXCUSE_COUNT; excuse++) {
+        by_excuses += outcome.excused[excuse].skipped;
+    }
+    assert_true(by_invariants > 0);
+    assert_int_equal(by_excuses, by_invariants);
+}
+
+static void a_run_without_faults_needs_no_excuse_of_a_crash(void **state)
+{
+    (void)state;
+    static const enum hr_excuse of_crash[] = {HR_EXCUSE_CRASH_FORGETS, HR_EXCUSE_LOST_STANDBY, HR_EXCUSE_BOTH_COPIES,
+                                              HR_EXCUSE_OPEN_OUTAGE};
+    run(one_region, 30, "");
+    for (size_t i = 0; i < sizeof(of_crash) / sizeof(*of_crash); i++) {
+        const struct hr_excused *excused = &outcome.excused[of_crash[i]];
+        assert_int_equal(excused->skipped + excused->waived + excused->widened, 0);
+    }
 }
 
 int main(void)
@@ -84,6 +113,8 @@ int main(void)
         cmocka_unit_test(recovery_is_skipped_if_a_fault_outlasts_the_run),
         cmocka_unit_test(a_pause_without_a_backlog_is_no_overload),
         cmocka_unit_test(only_the_backlog_of_a_long_pause_is_skipped),
+        cmocka_unit_test(each_skipped_case_has_one_excuse),
+        cmocka_unit_test(a_run_without_faults_needs_no_excuse_of_a_crash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
