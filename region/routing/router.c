@@ -125,7 +125,7 @@ static struct hr_job *new_job(struct hr_router *router, const struct hr_asker *a
 static bool queue_check(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
                         const struct hr_decoded_check *known, const struct hr_fair_keys *keys, hr_ns now)
 {
-    if (hr_router_sheds_keys(router, keys, now) || !hr_router_may_queue(router, keys, params.bytes, now)) {
+    if (!hr_router_may_queue(router, keys, params.bytes, now)) {
         return false;
     }
     struct hr_job *job = new_job(router, asker, params);

@@ -113,9 +113,25 @@ struct hr_fair_keys hr_router_fair_keys_of(const struct hr_router *router, const
     return keys;
 }
 
+/* A pause or a slow disk makes requests wait too. So a short wait counts only on a worker that has just had to refuse.
+ */
+static bool is_shedding(const struct hr_router *router, hr_ns now)
+{
+    if (now >= router->refused_at + SHEDDING_NS) {
+        return router->read_wait_ns >= queued_ns_max(router) / SHED_PARTS;
+    }
+    return router->queue.count > 0 || router->read_wait_ns > 0;
+}
+
+static bool sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
+{
+    hr_fair_queue_count_arrival(&router->queue, keys);
+    return is_shedding(router, now) && hr_fair_queue_is_heaviest(&router->queue, keys);
+}
+
 /* A congested queue stays short, because a refusal after the wait costs more than one on arrival. A few long flows
  * cannot fill it, and it always takes a flow that the flood has missed. */
-bool hr_router_is_congested_for(const struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
+static bool is_congested_for(const struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
 {
     const struct hr_fair_queue *queue = &router->queue;
     return now < router->congested_until && queue->count >= CONGESTED_CHECKS_MAX &&
@@ -124,10 +140,9 @@ bool hr_router_is_congested_for(const struct hr_router *router, const struct hr_
 
 /* A flow may grow only while it is shorter than the room that is left. So the heaviest are refused first, and however
  * many they are, they leave room for the others. */
-bool hr_router_may_queue(const struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes,
-                         hr_ns now)
+bool hr_router_may_queue(struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes, hr_ns now)
 {
-    return !hr_router_is_congested_for(router, keys, now) &&
+    return !sheds_keys(router, keys, now) && !is_congested_for(router, keys, now) &&
            hr_fair_queue_flow_length(&router->queue, keys) < hr_router_room_for_checks(router, params_bytes);
 }
 
@@ -163,22 +178,6 @@ void hr_router_set_read_wait(struct hr_router *router, hr_ns wait_ns)
     router->read_wait_ns = wait_ns;
 }
 
-/* A pause or a slow disk makes requests wait too. So a short wait counts only on a worker that has just had to refuse.
- */
-static bool is_shedding(const struct hr_router *router, hr_ns now)
-{
-    if (now >= router->refused_at + SHEDDING_NS) {
-        return router->read_wait_ns >= queued_ns_max(router) / SHED_PARTS;
-    }
-    return router->queue.count > 0 || router->read_wait_ns > 0;
-}
-
-bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
-{
-    hr_fair_queue_count_arrival(&router->queue, keys);
-    return is_shedding(router, now) && hr_fair_queue_is_heaviest(&router->queue, keys);
-}
-
 /* The window does not bound what hot blocks decide, and that alone can take all of a worker's time. So the heaviest
  * keys are refused on arrival, and all keys while they wait too long to be read. */
 bool hr_router_sheds(struct hr_router *router, const struct hr_prepared *counters, hr_ns now)
@@ -192,7 +191,7 @@ bool hr_router_sheds(struct hr_router *router, const struct hr_prepared *counter
     }
     if (router->read_wait_ns < queued_ns_max(router)) {
         const struct hr_fair_keys keys = hr_router_fair_keys_of(router, counters);
-        if (!hr_router_sheds_keys(router, &keys, now)) {
+        if (!sheds_keys(router, &keys, now)) {
             return false;
         }
     }

@@ -210,12 +210,8 @@ void hr_fair_keys_add_of_limit(struct hr_fair_keys *keys, const struct hr_limit 
 /* None if the limits have changed since the counters were prepared. */
 struct hr_fair_keys hr_router_fair_keys_of(const struct hr_router *router, const struct hr_prepared *counters);
 
-/* Counts the arrival of a check that cannot begin at once. True: it is of the heaviest keys, and must be refused. */
-bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now);
-
-bool hr_router_is_congested_for(const struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now);
-bool hr_router_may_queue(const struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes,
-                         hr_ns now);
+/* Counts the arrival of a check that cannot begin at once. False: it must be refused. */
+bool hr_router_may_queue(struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes, hr_ns now);
 void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys, hr_ns now);
 
 /* begin_queued makes queued checks ready, while the window has room. */

@@ -7,7 +7,7 @@ set -eu
 cd "${1:?usage: check_json.sh ROOT}"
 
 # local_plan.c writes YAML with quoted keys.
-find . -name '*.[ch]' | grep -E '^\./(base|bench|cli|gossip|limiter|node|region|rpc|storage)/' |
+find . -name '*.[ch]' | grep -E '^\./(base|bench|chaos|cli|gossip|limiter|node|region|rpc|storage)/' |
     grep -vx ./cli/local/local_plan.c | cut -c3- | sort | {
     # shellcheck disable=SC2016 # the program is awk's
     xargs awk '
