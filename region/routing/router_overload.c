@@ -10,8 +10,8 @@
 /* Checks leave this fraction of the jobs and buffers to other nodes' calls, and to charges, refunds and releases. */
 #define RESERVED_PARTS 4
 
-/* Shedding begins with any refusal, or once requests wait this fraction of the longest wait to be read. It ends this
- * long after the last refusal. */
+/* A worker sheds for this long after a sign of overload: a check has expired in the queue, a line was full, or requests
+ * have waited this fraction of the longest wait. Shedding is no such sign, or it could sustain itself. */
 #define SHED_PARTS 2
 #define SHEDDING_NS HR_NS_PER_S
 
@@ -113,14 +113,24 @@ struct hr_fair_keys hr_router_fair_keys_of(const struct hr_router *router, const
     return keys;
 }
 
-/* A pause or a slow disk makes requests wait too. So a short wait counts only on a worker that has just had to refuse.
- */
-static bool is_shedding(const struct hr_router *router, hr_ns now)
+/* A pause or a slow disk makes checks wait in the queue too. So that wait counts only if they take half of the room. */
+static bool has_long_wait(const struct hr_router *router, hr_ns now)
 {
-    if (now >= router->refused_at + SHEDDING_NS) {
-        return router->read_wait_ns >= queued_ns_max(router) / SHED_PARTS;
+    const hr_ns long_ns = queued_ns_max(router) / SHED_PARTS;
+    if (router->read_wait_ns >= long_ns) {
+        return true;
     }
-    return router->queue.count > 0 || router->read_wait_ns > 0;
+    return router->queue.count > 0 && now - hr_fair_queue_oldest_at(&router->queue) >= long_ns &&
+           router->queue.count >= hr_router_room_for_checks(router, 0);
+}
+
+/* Short waits are ordinary, and count only after a sign of overload. */
+static bool is_shedding(struct hr_router *router, hr_ns now)
+{
+    if (has_long_wait(router, now)) {
+        router->shedding_until = now + SHEDDING_NS;
+    }
+    return now < router->shedding_until && (router->queue.count > 0 || router->read_wait_ns > 0);
 }
 
 static bool sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
@@ -138,12 +148,23 @@ static bool is_congested_for(const struct hr_router *router, const struct hr_fai
            queue->waiting_flows >= CONGESTED_CHECKS_MAX / 2 && !hr_fair_queue_is_sparse(queue, keys);
 }
 
+bool hr_router_may_queue_part(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
+{
+    return !sheds_keys(router, keys, now) && !is_congested_for(router, keys, now);
+}
+
 /* A flow may grow only while it is shorter than the room that is left. So the heaviest are refused first, and however
  * many they are, they leave room for the others. */
 bool hr_router_may_queue(struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes, hr_ns now)
 {
-    return !sheds_keys(router, keys, now) && !is_congested_for(router, keys, now) &&
-           hr_fair_queue_flow_length(&router->queue, keys) < hr_router_room_for_checks(router, params_bytes);
+    if (!hr_router_may_queue_part(router, keys, now)) {
+        return false;
+    }
+    if (hr_fair_queue_flow_length(&router->queue, keys) >= hr_router_room_for_checks(router, params_bytes)) {
+        router->shedding_until = now + SHEDDING_NS;
+        return false;
+    }
+    return true;
 }
 
 void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys, hr_ns now)
@@ -182,7 +203,7 @@ void hr_router_set_read_wait(struct hr_router *router, hr_ns wait_ns)
  * keys are refused on arrival, and all keys while they wait too long to be read. */
 bool hr_router_sheds(struct hr_router *router, const struct hr_prepared *counters, hr_ns now)
 {
-    if (hr_defect(SHEDDING_STAYS) && router->counts.overloaded > 0) {
+    if (hr_defect(SHEDDING_STAYS) && router->shedding_until != 0) {
         hr_router_count_overload(router, now);
         return true;
     }
@@ -258,6 +279,7 @@ void hr_router_tick_queue(struct hr_router *router, hr_ns now)
         struct hr_job *job = &router->jobs[hr_fair_queue_pop_oldest(&router->queue)];
         hr_assert(job->state == HR_JOB_QUEUED);
         hr_job_refuse(router, job, now);
+        router->shedding_until = now + SHEDDING_NS;
     }
     if (router->queue.count > 0 && now >= router->window_wake_at) {
         free_overdue_places(router, now);

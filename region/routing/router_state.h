@@ -118,6 +118,7 @@ struct hr_router {
     struct hr_fair_queue queue; /* of `jobs` */
     hr_ns window_wake_at;       /* no place in the window is overdue before this */
     hr_ns congested_until;      /* the queue stays short until then */
+    hr_ns shedding_until;       /* the heaviest keys may be refused on arrival until then */
     struct hr_silent_node silent_node;
     hr_ns read_wait_ns;
     hr_ns refused_at; /* the last time for overload */
@@ -210,8 +211,10 @@ void hr_fair_keys_add_of_limit(struct hr_fair_keys *keys, const struct hr_limit 
 /* None if the limits have changed since the counters were prepared. */
 struct hr_fair_keys hr_router_fair_keys_of(const struct hr_router *router, const struct hr_prepared *counters);
 
-/* Counts the arrival of a check that cannot begin at once. False: it must be refused. */
+/* These count the arrival of a check that cannot begin at once. False: it must be refused. A part of a check_many has
+ * its job already, so it needs no room. */
 bool hr_router_may_queue(struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes, hr_ns now);
+bool hr_router_may_queue_part(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now);
 void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys, hr_ns now);
 
 /* begin_queued makes queued checks ready, while the window has room. */

@@ -604,7 +604,7 @@ static void a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all(voi
     sim_set_read_wait(sim, 0, MS(100));
     count_refusals(sim, &of_flooder, &of_others);
     assert_true(of_flooder > 300 && of_others > 30);
-    sim_set_read_wait(sim, 0, MS(1)); /* after a refusal, any wait counts */
+    sim_set_read_wait(sim, 0, MS(1)); /* after a long wait, any wait counts */
     count_refusals(sim, &of_flooder, &of_others);
     assert_true(of_flooder > 300 && of_others == 0);
     sim_set_read_wait(sim, 0, 0);
@@ -614,6 +614,42 @@ static void a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all(voi
     sim_set_read_wait(sim, 0, MS(49));
     count_refusals(sim, &of_flooder, &of_others);
     assert_true(of_flooder == 0 && of_others == 0);
+    sim_close(sim);
+}
+
+static void shedding_does_not_sustain_itself(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    uint32_t of_flooder, of_others;
+    sim_set_read_wait(sim, 0, MS(50));
+    count_refusals(sim, &of_flooder, &of_others);
+    sim_set_read_wait(sim, 0, MS(1));
+    for (uint32_t ms = 0; ms < 1000; ms += 200) {
+        count_refusals(sim, &of_flooder, &of_others);
+        assert_true(of_flooder > 300);
+        sim_run(sim, MS(100));
+    }
+    count_refusals(sim, &of_flooder, &of_others);
+    assert_int_equal(of_flooder, 0);
+    sim_close(sim);
+}
+
+/* Together they take nearly all jobs that checks may have. */
+static void large_batches_of_one_key_are_decided_whole(void **state)
+{
+    (void)state;
+    enum { BATCHES = 5, PARTS = 305 };
+    struct sim *sim = open_region(quick);
+    const char *batch[PARTS];
+    for (uint32_t i = 0; i < PARTS; i++) {
+        batch[i] = FLOODER;
+    }
+    for (uint32_t i = 0; i < BATCHES; i++) {
+        (void)sim_check_many(sim, 0, batch, PARTS);
+    }
+    sim_run(sim, MS(100));
+    assert_int_equal(sim_remaining(sim, 0, FLOODER), CAPACITY - BATCHES * PARTS);
     sim_close(sim);
 }
 
@@ -735,6 +771,8 @@ int main(void)
         cmocka_unit_test(a_refusal_after_a_silent_owner_marks_the_usage),
         cmocka_unit_test(a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end),
         cmocka_unit_test(a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all),
+        cmocka_unit_test(shedding_does_not_sustain_itself),
+        cmocka_unit_test(large_batches_of_one_key_are_decided_whole),
         cmocka_unit_test(a_window_that_has_shrunk_refuses_no_key_for_a_dead_owner_while_it_has_room),
         cmocka_unit_test(a_dead_second_owner_is_no_overload),
         cmocka_unit_test(a_short_stall_refuses_no_busy_key),
