@@ -3,7 +3,7 @@
 set_directory_properties(PROPERTIES EXCLUDE_FROM_ALL ON)
 add_custom_target(benchmarks DEPENDS
   bench_limiter bench_lists bench_overrides bench_gossip bench_shard bench_restore count_save count_uv echo_uv
-  load callers headroomd headroom headroom-chaos)
+  load callers hang_syncs headroomd headroom headroom-chaos)
 
 add_executable(bench_limiter bench_limiter.c)
 target_link_libraries(bench_limiter PRIVATE headroom_options hr_limiter)

@@ -16,7 +16,6 @@ cd "$(dirname -- "$0")/../.."
 table() {
     spared=chaos/defects/spared
     copy=chaos/defects/copy
-    handed=chaos/defects/handed
     unstored=chaos/defects/unstored
     idle=chaos/defects/idle
     overload="--limits chaos/defects/overload.yaml --schedule chaos/defects/overload.txt"
@@ -59,7 +58,6 @@ no-custody      1 1 3 600 35s --keys 100000 --limits chaos/defects/custody.yaml 
 copy-dropped    4 1 3 150 90s
 copy-stale      1 1 3 150 70s --keys 30 --flush 100ms --limits $copy.yaml --schedule $copy.txt
 copy-halved     1 1 3 30 45s --workload mixed --keys 1000 --limits $unstored.yaml --schedule chaos/defects/halved.txt
-store-believed  1 1 3 300 60s --layout single-owner --limits $handed.yaml --schedule $handed.txt
 store-believed  1 1 3 300 60s --limits $unstored.yaml --schedule $unstored.txt
 standby-spared  1 1 3 4000 80s --keys 1 --route 100 --limits $spared.yaml --schedule $spared.txt
 denial-undoes   12 1 3 1000 22s --workload mixed --keys 1000 --ids --flush 100ms --clocks right $starved
@@ -147,7 +145,6 @@ ledger-dropped    1 2 2 50 60s $acts/retire.txt
 retired-keeps     1 3 2 10 90s --keys 100 --limits $idle.yaml --schedule chaos/defects/retired.txt
 removed-forgotten 1 3 2 50 60s $acts/retire.txt
 weight-splits     1 3 2 50 60s $acts/retire.txt
-lone-absorbs      1 2 2 50 80s $acts/return.txt
 return-recounts   1 3 2 50 80s $acts/return.txt
 revert-ignored    1 2 2 50 60s $acts/put.txt
 revert-deletes    1 2 2 50 60s $acts/delete.txt
@@ -215,6 +212,7 @@ restore-no-totals unit_node unit/node/core/backup
 restore-twice     unit_node unit/node/core/backup
 restore-unforfeits unit_node unit/node/core/backup
 restore-unsynced  unit_node unit/node/core/backup
+lone-absorbs      unit_chaos unit/chaos/sim/incidents a_retired_region_that_returns_leaves_the_usage_exact
 reports-unordered unit_chaos unit/chaos/sim/congestion
 standby-unasked   unit_chaos unit/chaos/sim/retries
 claim-forgets     unit_chaos unit/chaos/sim/retries

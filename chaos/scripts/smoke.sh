@@ -795,3 +795,7 @@ printf '%s\n' "0 17164 downgrade eu-1" "16757 7691 stop eu-1" "23255 6952 stop e
     "30207 4373 crash eu on copy 35 sender" >"$folder/schedule"
 "$chaos" sim --seed 5100239 --regions 1 --nodes 3 --lasts 60s --rps 100 --keys 1000 --flush 1000ms --workers 1 \
     --route 0 --clocks wrong --quotas --faults downgrade,transfers --operator --schedule "$folder/schedule"
+
+# The good nodes stop, and the one with a failing disk crashes. The others' disks must still have the counts.
+"$chaos" sim --seed 1 --regions 1 --nodes 3 --rps 300 --lasts 60s --route 0 --unit-costs --layout single-owner \
+    --limits chaos/defects/handed.yaml --schedule chaos/defects/handed.txt

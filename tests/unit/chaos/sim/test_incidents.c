@@ -7,9 +7,11 @@
 #include <cmocka.h>
 
 #include "chaos/sim/sim.h"
+#include "tests/lib/chosen_defect.h"
 
 #define ROOMY "limits: [{name: q, key: user, quota: 3000/month}]"
 #define SPENT "limits: [{name: q, key: user, quota: 20/month}]"
+#define LOOSE "limits: [{name: q, key: user, quota: 3000/month, scope: global, cap: loose}]"
 
 struct result {
     struct hr_sim_counts counts;
@@ -18,23 +20,25 @@ struct result {
     struct hr_bill_tally usage;
 };
 
-/* One region of three nodes, for 50 s. */
-static struct result run_seed(uint64_t seed, const char *limits_text, const char *schedule_text)
+/* For 50 s. */
+static struct result run_cluster(uint64_t seed, struct hr_sim_shape shape, const char *limits_text,
+                                 const char *schedule_text)
 {
     struct hr_problem problem;
     struct hr_schedule schedule = {0};
     struct hr_sim_outcome outcome;
     struct hr_limits_file *limits = hr_limits_file_parse(hr_span_of(limits_text), "limits", &problem);
     assert_non_null(limits);
-    const struct hr_sim_options options = {.seed = seed,
-                                           .shape = {1, 3},
-                                           .lasts_ns = 50 * HR_NS_PER_S,
-                                           .rps = 100,
-                                           .keys = 10,
-                                           .flush_interval_ns = 100 * HR_NS_PER_MS,
-                                           .workers = 1,
-                                           .limits = limits};
+    struct hr_sim_options options = {.seed = seed,
+                                     .shape = shape,
+                                     .lasts_ns = 50 * HR_NS_PER_S,
+                                     .rps = 100,
+                                     .keys = 10,
+                                     .flush_interval_ns = 100 * HR_NS_PER_MS,
+                                     .workers = 1,
+                                     .limits = limits};
     assert_true(hr_schedule_parse(&schedule, hr_span_of(schedule_text), "schedule", options.shape, &problem));
+    options.has_operator = hr_schedule_has_actions(&schedule);
     assert_true(hr_sim_run(&options, &schedule, false, &outcome, &problem));
     if (outcome.first != HR_CHECK_COUNT) {
         fail_msg("%s: %s", schedule_text, outcome.verdicts[outcome.first].first);
@@ -44,6 +48,11 @@ static struct result run_seed(uint64_t seed, const char *limits_text, const char
     hr_schedule_deinit(&schedule);
     hr_limits_file_free(limits);
     return result;
+}
+
+static struct result run_seed(uint64_t seed, const char *limits_text, const char *schedule_text)
+{
+    return run_cluster(seed, (struct hr_sim_shape){1, 3}, limits_text, schedule_text);
 }
 
 static struct result run(const char *limits_text, const char *schedule_text)
@@ -167,6 +176,15 @@ static void a_node_that_is_away_for_an_hour_by_the_clocks_is_a_loss(void **state
         figures_lost("15s 10s pause eu-1\n17s 10s step-wall eu 7200000\n22s 100ms stop eu-2\n22s 100ms stop eu-3") > 0);
 }
 
+/* The judge accepts a mark of loss after a retirement, since a counter that is new meanwhile may get one. */
+static void a_retired_region_that_returns_leaves_the_usage_exact(void **state)
+{
+    (void)state;
+    const struct result result = run_cluster(1, (struct hr_sim_shape){2, 2}, LOOSE, "10s 20s retire us");
+    assert_true(result.usage.classes[HR_ACCURACY_EXACT].figures > 0);
+    assert_int_equal(result.usage.classes[HR_ACCURACY_LOSS].figures, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +200,8 @@ int main(void)
         cmocka_unit_test(a_crash_before_the_store_has_recorded_the_run_is_a_loss),
         cmocka_unit_test(a_merge_that_stalls_loses_nothing),
         cmocka_unit_test(a_node_that_is_away_for_an_hour_by_the_clocks_is_a_loss),
+        cmocka_unit_test(a_retired_region_that_returns_leaves_the_usage_exact),
     };
+    choose_defect();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
