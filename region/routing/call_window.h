@@ -36,6 +36,11 @@ static inline struct hr_call_window hr_call_window_of(uint32_t size_max)
     return (struct hr_call_window){.steps = steps_max, .steps_max = steps_max};
 }
 
+static inline uint32_t hr_call_window_size_max(const struct hr_call_window *window)
+{
+    return window->steps_max / HR_CALL_WINDOW_STEPS;
+}
+
 static inline bool hr_call_window_has_room(const struct hr_call_window *window)
 {
     return window->used < window->steps / HR_CALL_WINDOW_STEPS;
@@ -51,6 +56,12 @@ static inline hr_ns hr_call_window_target_ns(const struct hr_call_window *window
 static inline void hr_call_window_grow(struct hr_call_window *window)
 {
     window->steps = hr_min(window->steps + 1, window->steps_max);
+}
+
+/* Gives up the places that are not in use. Shrinking would otherwise have no effect for several round trips. */
+static inline void hr_call_window_trim(struct hr_call_window *window)
+{
+    window->steps = hr_min(window->steps, hr_max(window->used, HR_CALL_WINDOW_SIZE_SMALL) * HR_CALL_WINDOW_STEPS);
 }
 
 static inline void hr_call_window_shrink(struct hr_call_window *window)

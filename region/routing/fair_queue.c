@@ -11,6 +11,9 @@
 /* Unrelated checks give each flow 4 to 8 arrivals, and a check may have been counted twice itself. */
 #define SPARSE_ARRIVALS_MAX 2U
 
+/* More than any window holds. */
+#define EXTRA_PLACES_MAX (1U << 30)
+
 void hr_fair_queue_init(struct hr_fair_queue *queue, uint32_t entries_max, struct hr_bump *bump)
 {
     *queue = (struct hr_fair_queue){0};
@@ -64,10 +67,29 @@ void hr_fair_queue_count_arrival(struct hr_fair_queue *queue, const struct hr_fa
     queue->flow_arrivals_max = hr_max(queue->flow_arrivals_max, flow->arrivals);
 }
 
+static bool is_heaviest(const struct hr_fair_queue *queue, uint16_t flow)
+{
+    const uint32_t arrivals = queue->flows[flow].arrivals;
+    return arrivals >= HEAVY_ARRIVALS && arrivals >= queue->flow_arrivals_max / 2;
+}
+
 bool hr_fair_queue_is_heaviest(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
 {
-    const uint32_t arrivals = queue->flows[flow_of(queue, keys)].arrivals;
-    return arrivals >= HEAVY_ARRIVALS && arrivals >= queue->flow_arrivals_max / 2;
+    return is_heaviest(queue, flow_of(queue, keys));
+}
+
+bool hr_fair_queue_is_entry_heaviest(const struct hr_fair_queue *queue, uint32_t index)
+{
+    return is_heaviest(queue, queue->entries[index].flow);
+}
+
+bool hr_fair_queue_is_contended(const struct hr_fair_queue *queue)
+{
+    if (queue->count == 0) {
+        return false;
+    }
+    const struct hr_fair_flow *oldest = &queue->flows[queue->entries[queue->oldest].flow];
+    return queue->count > oldest->length || queue->in_flight > oldest->in_flight;
 }
 
 bool hr_fair_queue_is_sparse(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
@@ -101,10 +123,32 @@ static void end_turn(struct hr_fair_queue *queue)
     }
 }
 
+static bool is_idle(const struct hr_fair_flow *flow)
+{
+    return flow->in_flight == 0 && flow->length == 0;
+}
+
+/* Returns the flow of a check that is pushed or passed. */
+static uint16_t join_flow(struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
+{
+    const uint16_t number = flow_of(queue, keys);
+    struct hr_fair_flow *flow = &queue->flows[number];
+    if (number != queue->last_flow) {
+        queue->flows[queue->last_flow].is_mixed = true;
+        queue->last_flow = number;
+    }
+    if (is_idle(flow)) {
+        flow->extra_places = 0;
+        flow->is_mixed = false;
+    }
+    return number;
+}
+
 void hr_fair_queue_push(struct hr_fair_queue *queue, uint32_t index, const struct hr_fair_keys *keys, hr_ns now)
 {
     struct hr_fair_entry *entry = &queue->entries[index];
-    *entry = (struct hr_fair_entry){.queued_at = now, .older = queue->newest, .flow = flow_of(queue, keys)};
+    hr_assert(!entry->is_in_flight);
+    *entry = (struct hr_fair_entry){.queued_at = now, .older = queue->newest, .flow = join_flow(queue, keys)};
     if (queue->count++ == 0) {
         queue->oldest = index;
     } else {
@@ -148,14 +192,66 @@ static uint32_t remove_head(struct hr_fair_queue *queue, struct hr_fair_flow *fl
     return index;
 }
 
+static bool has_room_in_flight(const struct hr_fair_flow *flow)
+{
+    return !flow->is_mixed || flow->in_flight < HR_FAIR_FIRST_PLACES + flow->extra_places;
+}
+
+static bool may_be_served(const struct hr_fair_flow *flow)
+{
+    return flow->length > 0 && has_room_in_flight(flow);
+}
+
+const struct hr_fair_entry *hr_fair_queue_next(const struct hr_fair_queue *queue)
+{
+    for (uint32_t i = 0; queue->count > 0 && i < queue->turn_count; i++) {
+        const struct hr_fair_flow *flow = &queue->flows[queue->turns[(queue->first_turn + i) % HR_FAIR_FLOWS]];
+        if (may_be_served(flow)) {
+            return &queue->entries[flow->head];
+        }
+    }
+    return NULL;
+}
+
+static void begin_flight(struct hr_fair_queue *queue, struct hr_fair_entry *entry)
+{
+    hr_assert(!entry->is_in_flight && has_room_in_flight(&queue->flows[entry->flow]));
+    entry->is_in_flight = true;
+    queue->flows[entry->flow].in_flight++;
+    queue->in_flight++;
+}
+
+bool hr_fair_queue_may_pass(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
+{
+    return hr_fair_queue_next(queue) == NULL && has_room_in_flight(&queue->flows[flow_of(queue, keys)]);
+}
+
+void hr_fair_queue_pass(struct hr_fair_queue *queue, uint32_t index, const struct hr_fair_keys *keys)
+{
+    queue->entries[index].flow = join_flow(queue, keys);
+    begin_flight(queue, &queue->entries[index]);
+}
+
+void hr_fair_queue_end_flight(struct hr_fair_queue *queue, uint32_t index, bool is_denied)
+{
+    struct hr_fair_entry *entry = &queue->entries[index];
+    struct hr_fair_flow *flow = &queue->flows[entry->flow];
+    hr_assert(entry->is_in_flight && flow->in_flight > 0);
+    entry->is_in_flight = false;
+    flow->in_flight--;
+    queue->in_flight--;
+    flow->extra_places = is_denied ? hr_min(flow->extra_places + 1, EXTRA_PLACES_MAX) : EXTRA_PLACES_MAX;
+}
+
 uint32_t hr_fair_queue_pop(struct hr_fair_queue *queue)
 {
-    hr_assert(queue->count > 0);
-    while (queue->flows[queue->turns[queue->first_turn]].length == 0) {
+    hr_assert(hr_fair_queue_next(queue) != NULL);
+    while (!may_be_served(&queue->flows[queue->turns[queue->first_turn]])) {
         end_turn(queue);
     }
     struct hr_fair_flow *flow = &queue->flows[queue->turns[queue->first_turn]];
     const uint32_t index = remove_head(queue, flow);
+    begin_flight(queue, &queue->entries[index]);
     if (++queue->served_in_turn == HR_FAIR_QUANTUM || flow->length == 0) {
         end_turn(queue);
     }
@@ -167,6 +263,12 @@ uint32_t hr_fair_queue_pop_oldest(struct hr_fair_queue *queue)
     struct hr_fair_flow *flow = &queue->flows[queue->entries[queue->oldest].flow];
     hr_assert(flow->head == queue->oldest);
     return remove_head(queue, flow);
+}
+
+uint32_t hr_fair_queue_oldest_flow_length(const struct hr_fair_queue *queue)
+{
+    hr_assert(queue->count > 0);
+    return queue->flows[queue->entries[queue->oldest].flow].length;
 }
 
 hr_ns hr_fair_queue_oldest_at(const struct hr_fair_queue *queue)

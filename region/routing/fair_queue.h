@@ -5,6 +5,10 @@
  * those alone, so that one API key is one flow from however many addresses it comes, and one address whatever keys it
  * makes up.
  *
+ * A flow whose checks arrive mixed with others starts with a few places in flight. A denial adds one, as in TCP's slow
+ * start; an admission or a silent owner lifts the bound. Otherwise a spent key would send a whole window to one owner,
+ * from every worker at once.
+ *
  * Entries are numbered by the caller, from 0 to entries_max - 1.
  *
  * Thread: the caller's. Pure. Memory: handed in. Every call is O(1), amortized. */
@@ -25,6 +29,8 @@
  * chance would wait for several rounds, and expire long before the queue is full. */
 #define HR_FAIR_QUANTUM 8U
 
+#define HR_FAIR_FIRST_PLACES 8U
+
 /* The hashes of a check's first few counters. */
 struct hr_fair_keys {
     uint16_t count;
@@ -36,16 +42,20 @@ struct hr_fair_entry {
     uint32_t older, newer; /* in the whole queue */
     uint32_t next_in_flow;
     uint16_t flow;
+    bool is_in_flight;
 };
 
 struct hr_fair_flow {
     uint32_t head, tail, length;
     uint32_t arrivals; /* recent ones, whether they were queued or not */
-    bool has_turn;     /* it is in `turns`, and may have become empty there */
+    uint32_t in_flight;
+    uint32_t extra_places; /* in flight, earned since it was last idle */
+    bool is_mixed;         /* since then, another flow's check has followed one of its own */
+    bool has_turn;         /* it is in `turns`, and may have become empty there */
 };
 
 struct hr_fair_queue {
-    uint32_t count;
+    uint32_t count, in_flight;
     uint32_t waiting_flows;  /* that are not empty */
     uint32_t oldest, newest; /* valid if count > 0 */
     struct hr_fair_entry *entries;
@@ -53,7 +63,8 @@ struct hr_fair_queue {
     uint32_t *key_arrivals; /* the recent arrivals with each key */
     uint32_t flow_arrivals_max;
     uint32_t arrivals_since_decay;
-    uint16_t *turns; /* a ring of flows, the next to be served first */
+    uint16_t last_flow; /* that was pushed or passed */
+    uint16_t *turns;    /* a ring of flows, the next to be served first */
     uint32_t first_turn, turn_count;
     uint32_t served_in_turn; /* of the first flow */
 };
@@ -70,6 +81,9 @@ void hr_fair_queue_count_arrival(struct hr_fair_queue *queue, const struct hr_fa
 /* True if the flow of these keys is heavy, and has at least half as many arrivals as any other. */
 bool hr_fair_queue_is_heaviest(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys);
 
+/* The same for an entry that is queued or in flight. */
+bool hr_fair_queue_is_entry_heaviest(const struct hr_fair_queue *queue, uint32_t index);
+
 /* True if the flow of these keys is empty, and has had next to no other arrival of late. */
 bool hr_fair_queue_is_sparse(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys);
 
@@ -78,9 +92,27 @@ uint32_t hr_fair_queue_flow_length(const struct hr_fair_queue *queue, const stru
 
 void hr_fair_queue_push(struct hr_fair_queue *queue, uint32_t index, const struct hr_fair_keys *keys, hr_ns now);
 
-/* These need a queue that is not empty. pop takes the first entry of the flow whose turn it is. */
+/* The first entry of the flow whose turn it is. NULL: no flow that waits may have more in flight. pop needs one, and
+ * puts it in flight. */
+const struct hr_fair_entry *hr_fair_queue_next(const struct hr_fair_queue *queue);
 uint32_t hr_fair_queue_pop(struct hr_fair_queue *queue);
+
+/* True if a check with these keys would be the next. pass then puts it in flight without queuing it. */
+bool hr_fair_queue_may_pass(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys);
+void hr_fair_queue_pass(struct hr_fair_queue *queue, uint32_t index, const struct hr_fair_keys *keys);
+
+static inline bool hr_fair_queue_is_in_flight(const struct hr_fair_queue *queue, uint32_t index)
+{
+    return queue->entries[index].is_in_flight;
+}
+void hr_fair_queue_end_flight(struct hr_fair_queue *queue, uint32_t index, bool is_denied);
+
+/* These need a queue that is not empty. */
 uint32_t hr_fair_queue_pop_oldest(struct hr_fair_queue *queue);
 hr_ns hr_fair_queue_oldest_at(const struct hr_fair_queue *queue);
+uint32_t hr_fair_queue_oldest_flow_length(const struct hr_fair_queue *queue);
+
+/* True if checks of several flows wait, or those of one wait while others are in flight. */
+bool hr_fair_queue_is_contended(const struct hr_fair_queue *queue);
 
 #endif

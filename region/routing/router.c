@@ -125,7 +125,7 @@ static struct hr_job *new_job(struct hr_router *router, const struct hr_asker *a
 static bool queue_check(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
                         const struct hr_decoded_check *known, const struct hr_fair_keys *keys, hr_ns now)
 {
-    if (!hr_router_may_queue(router, keys, params.bytes, now)) {
+    if (hr_router_sheds_keys(router, keys, now) || !hr_router_may_queue(router, keys, params.bytes, now)) {
         return false;
     }
     struct hr_job *job = new_job(router, asker, params);
@@ -148,9 +148,13 @@ static bool take_one(struct hr_router *router, const struct hr_asker *asker, str
         return false;
     }
 
-    if (is_check && !hr_router_may_begin_check(router)) {
-        const struct hr_fair_keys keys = hr_router_fair_keys(router, asker->method, params, known, now);
-        return queue_check(router, asker, params, known, &keys, now.steady);
+    const bool needs_keys = is_check && hr_router_needs_keys(router, known != NULL);
+    struct hr_fair_keys keys = {0};
+    if (needs_keys) {
+        keys = hr_router_fair_keys(router, asker->method, params, known, now);
+        if (!hr_router_may_begin_check(router, &keys)) {
+            return queue_check(router, asker, params, known, &keys, now.steady);
+        }
     }
 
     struct hr_job *job = new_job(router, asker, params);
@@ -158,7 +162,7 @@ static bool take_one(struct hr_router *router, const struct hr_asker *asker, str
         return false;
     }
     if (is_check) {
-        hr_job_enter_window(router, job);
+        hr_job_enter_window(router, job, needs_keys ? &keys : NULL);
     }
     hr_job_start(router, job, known, now.steady + hr_router_wait_ns(router, known, now.steady), now);
     return true;

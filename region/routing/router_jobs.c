@@ -140,6 +140,16 @@ void hr_job_leave_window(struct hr_router *router, struct hr_job *job)
         router->window.used--;
     }
     job->window = HR_JOB_OUTSIDE_WINDOW;
+
+    const uint32_t index = hr_job_index(router, job);
+    if (!hr_fair_queue_is_in_flight(&router->queue, index)) {
+        return;
+    }
+    const bool is_denied = is_denial(router, job);
+    if (is_denied && hr_fair_queue_is_entry_heaviest(&router->queue, index)) {
+        hr_heavy_share_note_denial(&router->heavy_share);
+    }
+    hr_fair_queue_end_flight(&router->queue, index, is_denied);
 }
 
 /* A result that comes after the deadline has waited for a silent node, so it says nothing about the load. */
@@ -151,9 +161,13 @@ void hr_job_note_result(struct hr_router *router, const struct hr_job *job, hr_n
     }
     if (took_ns <= hr_call_window_target_ns(&router->window, job->first_wait_ns)) {
         hr_call_window_grow(&router->window);
-    } else {
-        hr_call_window_shrink(&router->window);
+        return;
     }
+    if (!hr_heavy_share_is_whole(&router->heavy_share)) { /* else an owner may only have paused */
+        hr_call_window_trim(&router->window);
+    }
+    hr_call_window_shrink(&router->window);
+    hr_heavy_share_note_slow_answer(&router->heavy_share);
 }
 
 void hr_gather_begin_part(struct hr_router *router, struct hr_gather *gather)

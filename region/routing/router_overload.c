@@ -1,6 +1,5 @@
 /* Overload (docs/internals/adr/0086): a client's check needs a place in the call window before it is routed. Until then
  * it waits in the fair queue, where no deadline runs, or is refused. */
-#include "base/defect.h"
 #include "base/minmax.h"
 #include "region/routing/router_state.h"
 
@@ -10,10 +9,8 @@
 /* Checks leave this fraction of the jobs and buffers to other nodes' calls, and to charges, refunds and releases. */
 #define RESERVED_PARTS 4
 
-/* A worker sheds for this long after a sign of overload: a check has expired in the queue, a line was full, or requests
- * have waited this fraction of the longest wait. Shedding is no such sign, or it could sustain itself. */
-#define SHED_PARTS 2
-#define SHEDDING_NS HR_NS_PER_S
+/* In a flood, the heaviest keys are refused on arrival once requests wait for this fraction of the longest wait. */
+#define SHED_PARTS 4
 
 /* The queue is congested once a check expires while most flows wait: for this long, or until it is empty. It then
  * holds only enough checks to keep the window full. */
@@ -57,22 +54,35 @@ uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params
 
 /* --- the window --- */
 
+/* Keys that are not known cost a second decoding, which is worth it only once checks wait. */
+bool hr_router_needs_keys(const struct hr_router *router, bool are_known)
+{
+    if (router->queue.count > 0 || !hr_call_window_has_room(&router->window)) {
+        return true;
+    }
+    return are_known && !router->config.is_one_process &&
+           (router->window.used >= HR_FAIR_FIRST_PLACES || !hr_heavy_share_is_whole(&router->heavy_share));
+}
+
+bool hr_router_may_begin_check(const struct hr_router *router, const struct hr_fair_keys *keys)
+{
+    return hr_call_window_has_room(&router->window) && hr_fair_queue_may_pass(&router->queue, keys);
+}
+
+void hr_job_enter_window(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys)
+{
+    hr_assert(job->hops == 0 && job->window != HR_JOB_IN_WINDOW && hr_call_window_has_room(&router->window));
+    if (keys != NULL) {
+        hr_fair_queue_pass(&router->queue, hr_job_index(router, job), keys);
+    }
+    job->window = HR_JOB_IN_WINDOW;
+    router->window.used++;
+}
+
 /* A longer deadline is configured where the network is slow. */
 static hr_ns queued_ns_max(const struct hr_router *router)
 {
     return hr_max(router->config.deadline_ns, (hr_ns)QUEUED_NS_MAX);
-}
-
-bool hr_router_may_begin_check(const struct hr_router *router)
-{
-    return router->queue.count == 0 && hr_call_window_has_room(&router->window);
-}
-
-void hr_job_enter_window(struct hr_router *router, struct hr_job *job)
-{
-    hr_assert(job->hops == 0 && job->window != HR_JOB_IN_WINDOW && hr_call_window_has_room(&router->window));
-    job->window = HR_JOB_IN_WINDOW;
-    router->window.used++;
 }
 
 /* A check gives its place back after half of its deadline, so that a silent owner or a slow disk cannot hold up all
@@ -113,58 +123,22 @@ struct hr_fair_keys hr_router_fair_keys_of(const struct hr_router *router, const
     return keys;
 }
 
-/* A pause or a slow disk makes checks wait in the queue too. So that wait counts only if they take half of the room. */
-static bool has_long_wait(const struct hr_router *router, hr_ns now)
-{
-    const hr_ns long_ns = queued_ns_max(router) / SHED_PARTS;
-    if (router->read_wait_ns >= long_ns) {
-        return true;
-    }
-    return router->queue.count > 0 && now - hr_fair_queue_oldest_at(&router->queue) >= long_ns &&
-           router->queue.count >= hr_router_room_for_checks(router, 0);
-}
-
-/* Short waits are ordinary, and count only after a sign of overload. */
-static bool is_shedding(struct hr_router *router, hr_ns now)
-{
-    if (has_long_wait(router, now)) {
-        router->shedding_until = now + SHEDDING_NS;
-    }
-    return now < router->shedding_until && (router->queue.count > 0 || router->read_wait_ns > 0);
-}
-
-static bool sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
-{
-    hr_fair_queue_count_arrival(&router->queue, keys);
-    return is_shedding(router, now) && hr_fair_queue_is_heaviest(&router->queue, keys);
-}
-
 /* A congested queue stays short, because a refusal after the wait costs more than one on arrival. A few long flows
  * cannot fill it, and it always takes a flow that the flood has missed. */
-static bool is_congested_for(const struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
+bool hr_router_is_congested_for(const struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
 {
     const struct hr_fair_queue *queue = &router->queue;
     return now < router->congested_until && queue->count >= CONGESTED_CHECKS_MAX &&
            queue->waiting_flows >= CONGESTED_CHECKS_MAX / 2 && !hr_fair_queue_is_sparse(queue, keys);
 }
 
-bool hr_router_may_queue_part(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
-{
-    return !sheds_keys(router, keys, now) && !is_congested_for(router, keys, now);
-}
-
 /* A flow may grow only while it is shorter than the room that is left. So the heaviest are refused first, and however
  * many they are, they leave room for the others. */
-bool hr_router_may_queue(struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes, hr_ns now)
+bool hr_router_may_queue(const struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes,
+                         hr_ns now)
 {
-    if (!hr_router_may_queue_part(router, keys, now)) {
-        return false;
-    }
-    if (hr_fair_queue_flow_length(&router->queue, keys) >= hr_router_room_for_checks(router, params_bytes)) {
-        router->shedding_until = now + SHEDDING_NS;
-        return false;
-    }
-    return true;
+    return !hr_router_is_congested_for(router, keys, now) &&
+           hr_fair_queue_flow_length(&router->queue, keys) < hr_router_room_for_checks(router, params_bytes);
 }
 
 void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys, hr_ns now)
@@ -179,7 +153,8 @@ void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_
 
 bool hr_router_may_begin_queued(const struct hr_router *router)
 {
-    return router->queue.count > 0 && hr_call_window_has_room(&router->window);
+    return router->queue.count > 0 && hr_call_window_has_room(&router->window) &&
+           hr_fair_queue_next(&router->queue) != NULL;
 }
 
 void hr_router_begin_queued(struct hr_router *router)
@@ -187,7 +162,7 @@ void hr_router_begin_queued(struct hr_router *router)
     while (hr_router_may_begin_queued(router)) {
         struct hr_job *job = &router->jobs[hr_fair_queue_pop(&router->queue)];
         hr_assert(job->state == HR_JOB_QUEUED);
-        hr_job_enter_window(router, job);
+        hr_job_enter_window(router, job, NULL);
         hr_job_make_ready(router, job);
     }
 }
@@ -199,20 +174,74 @@ void hr_router_set_read_wait(struct hr_router *router, hr_ns wait_ns)
     router->read_wait_ns = wait_ns;
 }
 
+static hr_ns long_wait_ns(const struct hr_router *router)
+{
+    return queued_ns_max(router) / SHED_PARTS;
+}
+
+/* True if the flow that has waited longest has more checks than any window holds. */
+static bool has_long_flow(const struct hr_router *router)
+{
+    return router->queue.count > 0 &&
+           hr_fair_queue_oldest_flow_length(&router->queue) >= hr_call_window_size_max(&router->window);
+}
+
+/* Ignores a wait that only a short flow's in-flight limit causes. */
+static hr_ns queue_wait_ns(const struct hr_router *router, hr_ns now)
+{
+    if (has_long_flow(router)) {
+        return now - hr_fair_queue_oldest_at(&router->queue);
+    }
+    const struct hr_fair_entry *next = hr_fair_queue_next(&router->queue);
+    return next != NULL ? now - next->queued_at : 0;
+}
+
+static bool is_queue_slow(const struct hr_router *router, hr_ns now)
+{
+    return queue_wait_ns(router, now) >= long_wait_ns(router);
+}
+
+/* A pause or a slow disk makes requests wait too, but leaves no key with so many checks, and no such backlog unread. */
+static bool has_sign_of_flood(const struct hr_router *router, hr_ns now)
+{
+    return router->read_wait_ns >= 2 * long_wait_ns(router) || (has_long_flow(router) && is_queue_slow(router, now));
+}
+
+/* True while any of the heaviest keys' checks are refused. A key that queues alone delays nobody else, and keeps its
+ * share. */
+static bool is_shedding(struct hr_router *router, hr_ns now)
+{
+    if (!hr_heavy_share_is_watching(&router->heavy_share, now) && !has_sign_of_flood(router, now)) {
+        return false;
+    }
+    hr_ns wait_ns = router->read_wait_ns;
+    if (hr_fair_queue_is_contended(&router->queue)) {
+        wait_ns = hr_max(wait_ns, queue_wait_ns(router, now));
+    }
+    hr_heavy_share_note_wait(&router->heavy_share, wait_ns, long_wait_ns(router), now);
+    return !hr_heavy_share_is_whole(&router->heavy_share) || is_queue_slow(router, now);
+}
+
+bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
+{
+    hr_fair_queue_count_arrival(&router->queue, keys);
+    if (!is_shedding(router, now) || !hr_fair_queue_is_heaviest(&router->queue, keys)) {
+        return false;
+    }
+    const bool joins_slow_line = is_queue_slow(router, now) && hr_fair_queue_flow_length(&router->queue, keys) > 0;
+    return joins_slow_line || hr_heavy_share_refuses(&router->heavy_share);
+}
+
 /* The window does not bound what hot blocks decide, and that alone can take all of a worker's time. So the heaviest
- * keys are refused on arrival, and all keys while they wait too long to be read. */
+ * keys are refused as soon as requests wait, and all keys while they wait too long to be read. */
 bool hr_router_sheds(struct hr_router *router, const struct hr_prepared *counters, hr_ns now)
 {
-    if (hr_defect(SHEDDING_STAYS) && router->shedding_until != 0) {
-        hr_router_count_overload(router, now);
-        return true;
-    }
     if (!is_shedding(router, now)) {
         return false;
     }
     if (router->read_wait_ns < queued_ns_max(router)) {
         const struct hr_fair_keys keys = hr_router_fair_keys_of(router, counters);
-        if (!sheds_keys(router, &keys, now)) {
+        if (!hr_router_sheds_keys(router, &keys, now)) {
             return false;
         }
     }
@@ -249,9 +278,14 @@ bool hr_router_may_unblock(const struct hr_router *router, uint32_t promised)
 
 /* --- time --- */
 
+/* While the heaviest keys are refused on arrival, their queued checks do not stay for long either. */
 static hr_ns oldest_expires_at(const struct hr_router *router)
 {
-    return hr_fair_queue_oldest_at(&router->queue) + queued_ns_max(router);
+    const struct hr_fair_queue *queue = &router->queue;
+    const hr_ns queued_at = hr_fair_queue_oldest_at(queue);
+    const bool is_shed = router->refused_at >= queued_at && !hr_heavy_share_is_whole(&router->heavy_share) &&
+                         hr_fair_queue_is_entry_heaviest(queue, queue->oldest);
+    return queued_at + (is_shed ? long_wait_ns(router) : queued_ns_max(router));
 }
 
 static void free_overdue_places(struct hr_router *router, hr_ns now)
@@ -272,14 +306,14 @@ static void free_overdue_places(struct hr_router *router, hr_ns now)
 
 void hr_router_tick_queue(struct hr_router *router, hr_ns now)
 {
-    if (router->queue.waiting_flows > HR_FAIR_FLOWS / 2 && now >= oldest_expires_at(router)) {
+    if (router->queue.waiting_flows > HR_FAIR_FLOWS / 2 &&
+        now - hr_fair_queue_oldest_at(&router->queue) >= queued_ns_max(router)) {
         router->congested_until = now + CONGESTED_NS;
     }
     while (router->queue.count > 0 && now >= oldest_expires_at(router)) {
         struct hr_job *job = &router->jobs[hr_fair_queue_pop_oldest(&router->queue)];
         hr_assert(job->state == HR_JOB_QUEUED);
         hr_job_refuse(router, job, now);
-        router->shedding_until = now + SHEDDING_NS;
     }
     if (router->queue.count > 0 && now >= router->window_wake_at) {
         free_overdue_places(router, now);

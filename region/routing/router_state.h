@@ -18,6 +18,7 @@
 #include "region/routing/call_window.h"
 #include "region/routing/call_wire.h"
 #include "region/routing/fair_queue.h"
+#include "region/routing/heavy_share.h"
 #include "region/routing/job_state.h"
 #include "region/routing/route.h"
 #include "region/routing/router.h"
@@ -118,7 +119,7 @@ struct hr_router {
     struct hr_fair_queue queue; /* of `jobs` */
     hr_ns window_wake_at;       /* no place in the window is overdue before this */
     hr_ns congested_until;      /* the queue stays short until then */
-    hr_ns shedding_until;       /* the heaviest keys may be refused on arrival until then */
+    struct hr_heavy_share heavy_share;
     struct hr_silent_node silent_node;
     hr_ns read_wait_ns;
     hr_ns refused_at; /* the last time for overload */
@@ -199,10 +200,12 @@ void hr_job_refuse(struct hr_router *router, struct hr_job *job, hr_ns now);
 /* How many more of the clients' checks with params of this size may be accepted. */
 uint32_t hr_router_room_for_checks(const struct hr_router *router, size_t params_bytes);
 
-/* A new check begins at once if may_begin_check is true, and otherwise queues. One that begins calls enter_window, and
- * then begin_timing once it has a deadline. */
-bool hr_router_may_begin_check(const struct hr_router *router);
-void hr_job_enter_window(struct hr_router *router, struct hr_job *job);
+/* If needs_keys is false, a new check begins at once. If it is true, may_begin_check says whether it begins or queues.
+ * A check that begins calls enter_window, with its keys or NULL if they were not needed, and then begin_timing once it
+ * has a deadline. */
+bool hr_router_needs_keys(const struct hr_router *router, bool are_known);
+bool hr_router_may_begin_check(const struct hr_router *router, const struct hr_fair_keys *keys);
+void hr_job_enter_window(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys);
 void hr_job_begin_timing(struct hr_router *router, struct hr_job *job, hr_ns now);
 
 /* Leaves out a counter that all requests share, since it does not tell a flood from the others. */
@@ -211,10 +214,12 @@ void hr_fair_keys_add_of_limit(struct hr_fair_keys *keys, const struct hr_limit 
 /* None if the limits have changed since the counters were prepared. */
 struct hr_fair_keys hr_router_fair_keys_of(const struct hr_router *router, const struct hr_prepared *counters);
 
-/* These count the arrival of a check that cannot begin at once. False: it must be refused. A part of a check_many has
- * its job already, so it needs no room. */
-bool hr_router_may_queue(struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes, hr_ns now);
-bool hr_router_may_queue_part(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now);
+/* Counts the arrival of a check that cannot begin at once. True: it is of the heaviest keys, and must be refused. */
+bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now);
+
+bool hr_router_is_congested_for(const struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now);
+bool hr_router_may_queue(const struct hr_router *router, const struct hr_fair_keys *keys, size_t params_bytes,
+                         hr_ns now);
 void hr_job_queue(struct hr_router *router, struct hr_job *job, const struct hr_fair_keys *keys, hr_ns now);
 
 /* begin_queued makes queued checks ready, while the window has room. */

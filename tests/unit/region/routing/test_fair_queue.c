@@ -42,6 +42,14 @@ static void push(uint32_t index, uint64_t first, uint64_t second)
     hr_fair_queue_push(&queue, index, &keys, index);
 }
 
+/* Pops the next entry, and admits it. */
+static uint32_t serve(void)
+{
+    const uint32_t index = hr_fair_queue_pop(&queue);
+    hr_fair_queue_end_flight(&queue, index, false);
+    return index;
+}
+
 static void flows_take_turns_of_eight_and_keep_their_order(void **state)
 {
     (void)state;
@@ -51,9 +59,59 @@ static void flows_take_turns_of_eight_and_keep_their_order(void **state)
         push(i, keys[i], 0);
     }
     for (uint32_t i = 0; i < 13; i++) {
-        assert_int_equal(hr_fair_queue_pop(&queue), served[i]);
+        assert_int_equal(serve(), served[i]);
     }
     assert_int_equal(queue.count, 0);
+}
+
+/* Returns how many entries went in flight. */
+static uint32_t pop_all(void)
+{
+    uint32_t count = 0;
+    for (; hr_fair_queue_next(&queue) != NULL; count++) {
+        (void)hr_fair_queue_pop(&queue);
+    }
+    return count;
+}
+
+static void a_flow_among_others_earns_its_places(void **state)
+{
+    (void)state;
+    const struct hr_fair_keys flooder = keys_of(7, 0), honest = keys_of(8, 0);
+    for (uint32_t i = 0; i < 100; i++) {
+        push(i, 7, 0);
+    }
+    push(100, 8, 0);
+    assert_int_equal(pop_all(), 8 + 1);
+    assert_true(hr_fair_queue_is_contended(&queue));
+    assert_false(hr_fair_queue_may_pass(&queue, &flooder));
+    assert_true(hr_fair_queue_may_pass(&queue, &honest));
+
+    hr_fair_queue_end_flight(&queue, 100, false);
+    assert_false(hr_fair_queue_is_contended(&queue));
+    for (uint32_t i = 0; i < 8; i++) {
+        hr_fair_queue_end_flight(&queue, i, true);
+    }
+    assert_int_equal(pop_all(), 16);
+    hr_fair_queue_end_flight(&queue, 8, false);
+    assert_int_equal(pop_all(), 100 - 8 - 16);
+}
+
+static void a_flow_alone_has_no_bound_and_an_idle_one_starts_again(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 100; i++) {
+        push(i, 7, 0);
+    }
+    assert_int_equal(pop_all(), 100);
+    for (uint32_t i = 0; i < 100; i++) {
+        hr_fair_queue_end_flight(&queue, i, false);
+    }
+
+    for (uint32_t i = 0; i < 100; i++) {
+        push(i, 7 + i % 2, 0);
+    }
+    assert_int_equal(pop_all(), 2 * 8);
 }
 
 static void one_key_from_many_addresses_is_one_flow(void **state)
@@ -67,11 +125,11 @@ static void one_key_from_many_addresses_is_one_flow(void **state)
     assert_in_range(hr_fair_queue_flow_length(&queue, &honest), 0, 1);
 
     for (uint32_t i = 0; i < 200; i++) { /* the flood's first checks have flows of their own */
-        (void)hr_fair_queue_pop(&queue);
+        (void)serve();
     }
     push(1000, 8, 9);
     uint32_t served_before = 0;
-    while (hr_fair_queue_pop(&queue) != 1000) {
+    while (serve() != 1000) {
         served_before++;
     }
     assert_in_range(served_before, 0, HR_FAIR_QUANTUM);
@@ -126,7 +184,7 @@ static void every_entry_leaves_once(void **state)
             assert_int_equal(queued_at[oldest], oldest_at);
             queued_at[oldest] = 0;
         } else if (queue.count > 0) {
-            const uint32_t next = hr_fair_queue_pop(&queue);
+            const uint32_t next = serve();
             assert_int_not_equal(queued_at[next], 0);
             queued_at[next] = 0;
         }
@@ -141,6 +199,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(flows_take_turns_of_eight_and_keep_their_order, open_queue),
+        cmocka_unit_test_setup(a_flow_among_others_earns_its_places, open_queue),
+        cmocka_unit_test_setup(a_flow_alone_has_no_bound_and_an_idle_one_starts_again, open_queue),
         cmocka_unit_test_setup(one_key_from_many_addresses_is_one_flow, open_queue),
         cmocka_unit_test_setup(a_large_customer_is_the_heaviest_only_after_a_flood, open_queue),
         cmocka_unit_test_setup(every_entry_leaves_once, open_queue),

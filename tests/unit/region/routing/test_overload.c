@@ -438,6 +438,31 @@ static void an_owner_is_never_skipped_if_the_fallback_would_deny(void **state)
     sim_close(sim);
 }
 
+static void a_spent_key_among_others_does_not_fill_the_window(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    (void)sim_check(sim, 0, FLOODER, CAPACITY, false);
+    sim_run(sim, MS(10));
+    const uint32_t first = sim_request_count(sim);
+    const uint64_t sent = hr_router_counts(sim_router(sim, 0)).sent;
+    for (uint32_t i = 0; i < 60; i++) {
+        for (uint32_t k = 0; k < 10; k++) {
+            (void)sim_check(sim, 0, FLOODER, 1, false);
+        }
+        (void)check_as(sim, i);
+    }
+    assert_in_range(hr_router_counts(sim_router(sim, 0)).sent - sent, 60 + 8, 60 + 40);
+
+    sim_run(sim, MS(20)); /* its places double in each round trip */
+    for (uint32_t i = 0; i < 660; i++) {
+        const struct sim_request *request = sim_request(sim, first + i);
+        assert_true(request->is_answered && !request->is_fault);
+        assert_int_equal(request->decision.allowed, i % 11 == 10);
+    }
+    sim_close(sim);
+}
+
 /* These floods have several keys. The last request is not part of them. */
 #define FLOODERS 8U
 static const char *const requests[FLOODERS + 1] = {"user=0 ip=0", "user=1 ip=1", "user=2 ip=2",
@@ -604,52 +629,10 @@ static void a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all(voi
     sim_set_read_wait(sim, 0, MS(100));
     count_refusals(sim, &of_flooder, &of_others);
     assert_true(of_flooder > 300 && of_others > 30);
-    sim_set_read_wait(sim, 0, MS(1)); /* after a long wait, any wait counts */
-    count_refusals(sim, &of_flooder, &of_others);
-    assert_true(of_flooder > 300 && of_others == 0);
     sim_set_read_wait(sim, 0, 0);
+    sim_run(sim, MS(1100)); /* the flooder's share returns */
     count_refusals(sim, &of_flooder, &of_others);
     assert_true(of_flooder == 0 && of_others == 0);
-    sim_run(sim, MS(1000));
-    sim_set_read_wait(sim, 0, MS(49));
-    count_refusals(sim, &of_flooder, &of_others);
-    assert_true(of_flooder == 0 && of_others == 0);
-    sim_close(sim);
-}
-
-static void shedding_does_not_sustain_itself(void **state)
-{
-    (void)state;
-    struct sim *sim = open_region(quick);
-    uint32_t of_flooder, of_others;
-    sim_set_read_wait(sim, 0, MS(50));
-    count_refusals(sim, &of_flooder, &of_others);
-    sim_set_read_wait(sim, 0, MS(1));
-    for (uint32_t ms = 0; ms < 1000; ms += 200) {
-        count_refusals(sim, &of_flooder, &of_others);
-        assert_true(of_flooder > 300);
-        sim_run(sim, MS(100));
-    }
-    count_refusals(sim, &of_flooder, &of_others);
-    assert_int_equal(of_flooder, 0);
-    sim_close(sim);
-}
-
-/* Together they take nearly all jobs that checks may have. */
-static void large_batches_of_one_key_are_decided_whole(void **state)
-{
-    (void)state;
-    enum { BATCHES = 5, PARTS = 305 };
-    struct sim *sim = open_region(quick);
-    const char *batch[PARTS];
-    for (uint32_t i = 0; i < PARTS; i++) {
-        batch[i] = FLOODER;
-    }
-    for (uint32_t i = 0; i < BATCHES; i++) {
-        (void)sim_check_many(sim, 0, batch, PARTS);
-    }
-    sim_run(sim, MS(100));
-    assert_int_equal(sim_remaining(sim, 0, FLOODER), CAPACITY - BATCHES * PARTS);
     sim_close(sim);
 }
 
@@ -746,6 +729,24 @@ static void late_answers_do_not_keep_their_places(void **state)
     sim_close(sim);
 }
 
+/* Together they take nearly all jobs that checks may have. */
+static void large_batches_of_one_key_are_decided_whole(void **state)
+{
+    (void)state;
+    enum { BATCHES = 5, PARTS = 305 };
+    struct sim *sim = open_region(quick);
+    const char *batch[PARTS];
+    for (uint32_t i = 0; i < PARTS; i++) {
+        batch[i] = FLOODER;
+    }
+    for (uint32_t i = 0; i < BATCHES; i++) {
+        (void)sim_check_many(sim, 0, batch, PARTS);
+    }
+    sim_run(sim, MS(100));
+    assert_int_equal(sim_remaining(sim, 0, FLOODER), CAPACITY - BATCHES * PARTS);
+    sim_close(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -765,19 +766,19 @@ int main(void)
         cmocka_unit_test(checks_with_a_long_deadline_do_not_hold_up_the_others),
         cmocka_unit_test(a_dead_owner_is_skipped_after_many_timeouts_until_it_is_heard),
         cmocka_unit_test(an_owner_is_never_skipped_if_the_fallback_would_deny),
+        cmocka_unit_test(a_spent_key_among_others_does_not_fill_the_window),
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood_that_takes_all_coordinators),
         cmocka_unit_test(a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not),
         cmocka_unit_test(a_refusal_that_overtakes_a_second_call_marks_the_usage),
         cmocka_unit_test(a_refusal_after_a_silent_owner_marks_the_usage),
         cmocka_unit_test(a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end),
         cmocka_unit_test(a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all),
-        cmocka_unit_test(shedding_does_not_sustain_itself),
-        cmocka_unit_test(large_batches_of_one_key_are_decided_whole),
         cmocka_unit_test(a_window_that_has_shrunk_refuses_no_key_for_a_dead_owner_while_it_has_room),
         cmocka_unit_test(a_dead_second_owner_is_no_overload),
         cmocka_unit_test(a_short_stall_refuses_no_busy_key),
         cmocka_unit_test(busy_keys_are_not_refused_once_a_long_stall_is_over),
         cmocka_unit_test(late_answers_do_not_keep_their_places),
+        cmocka_unit_test(large_batches_of_one_key_are_decided_whole),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
