@@ -6,7 +6,7 @@ headroom_test(interop/promtool promtool.py "${PROJECT_BINARY_DIR}" LABELS intero
 # The benchmark of floods runs, with nginx and Redis. It needs the target `benchmarks`.
 headroom_test(interop/flood_benchmark "${PROJECT_SOURCE_DIR}/bench/flood.py" "${PROJECT_BINARY_DIR}" --smoke
               LABELS interop)
-headroom_test(interop/stalls_benchmark "${PROJECT_SOURCE_DIR}/bench/stalls.py" "${PROJECT_BINARY_DIR}" --smoke
+headroom_test(interop/refusals_benchmark "${PROJECT_SOURCE_DIR}/bench/refusals.py" "${PROJECT_BINARY_DIR}" --smoke
               LABELS interop)
 
 # Real gateways and third-party clients at the front doors. These cases of Caddy wait for no timeout.
