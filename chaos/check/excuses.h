@@ -143,27 +143,34 @@
       "The central limiter had no room for something that the cluster admitted.")                                     \
     X(INVALID_REQUEST, "invalid-request", JUDGE, "A generated request may lack an attribute.")                        \
     X(SMALL_SIMULATION, "small-simulation", JUDGE, "The simulated pools are smaller than a daemon's.")                \
+    /* overload, and small errors in moves and outages */                                                             \
+    X(OVERLOAD, "overload", GUARANTEES,                                                                               \
+      "A region that gets more checks than it can decide refuses the excess, the heaviest keys first.")               \
+    X(BACKLOG, "backlog", GUARANTEES,                                                                                 \
+      "A node may also refuse checks while many wait for a paused node or a slow link, although its "                 \
+      "processor is idle.")                                                                                           \
+    X(MEMORY_IN_STOP, "memory-in-stop", GUARANTEES,                                                                   \
+      "A node that stops without handing its counters over loses those with `durability: memory`, even in a"          \
+      " clean stop.")                                                                                                 \
+    X(DECIDED_TWICE, "decided-twice", BOUNDS,                                                                         \
+      "A check without an `id` may be charged twice if its owner answers too late, and not all of that is "           \
+      "undone.")                                                                                                      \
+    X(LOST_ABORT, "lost-abort", BOUNDS,                                                                               \
+      "During an outage, a denied check over several owners may stay charged at the counters that had "               \
+      "admitted it.")                                                                                                 \
+    X(HOLD_REFILL, "hold-refill", BOUNDS,                                                                             \
+      "A hold that is aborted leaves in a bucket what would have refilled meanwhile, or all of its units if"          \
+      " a delayed call follows it.")                                                                                  \
+    X(UNDO_ROUNDING, "undo-rounding", BOUNDS, "An undo or a merge may give a rate up to one unit too much.")          \
+    X(MOVE_TRANSIT, "move-transit", BOUNDS,                                                                           \
+      "A rate that moves to another node drains later by the transit time of one message.")                           \
+    X(RENEWED, "renewed", BOUNDS,                                                                                     \
+      "Units of a rate that had begun to drain may count as new after a message was held up or the counter "          \
+      "was merged.")                                                                                                  \
+    X(SHIFTED, "shifted", BOUNDS,                                                                                     \
+      "A rate that moves between nodes with different clocks, or over a slow link, may forget units or "              \
+      "count them in another window.")                                                                                \
     /* forgiven, although no guarantee says so */                                                                     \
-    X(OVERLOAD, "overload", UNSTATED, "A region that is flooded refuses requests, and reports that for a while.")     \
-    X(BACKLOG, "backlog", UNSTATED,                                                                                   \
-      "A node at which 64 requests wait, after a fault or at a high rate, refuses requests although it may be "       \
-      "idle.")                                                                                                        \
-    X(MEMORY_IN_STOP, "memory-in-stop", UNSTATED,                                                                     \
-      "A node that stops cleanly without a hand-over loses its counters of `durability: memory`.")                    \
-    X(DECIDED_TWICE, "decided-twice", UNSTATED,                                                                       \
-      "A check whose owner was given up on is charged twice, and not all of that is undone.")                         \
-    X(LOST_ABORT, "lost-abort", UNSTATED,                                                                             \
-      "In an outage, the holds of a request that was plainly denied stay charged.")                                   \
-    X(HOLD_REFILL, "hold-refill", UNSTATED,                                                                           \
-      "An aborted hold leaves in a bucket what would have refilled meanwhile, or all of it if a delayed call "        \
-      "follows.")                                                                                                     \
-    X(UNDO_ROUNDING, "undo-rounding", UNSTATED, "An undo or a merge gives a rate up to one unit too much.")           \
-    X(MOVE_TRANSIT, "move-transit", UNSTATED, "Any rate that moves drains later by a message's transit.")             \
-    X(RENEWED, "renewed", UNSTATED,                                                                                   \
-      "Units of a rate that had begun to drain count as new, after a message was held up or a counter was merged.")   \
-    X(SHIFTED, "shifted", UNSTATED,                                                                                   \
-      "A rate that moves between different clocks, or behind a slow link, forgets units or counts them in another "   \
-      "window.")                                                                                                      \
     X(RESERVE_RETURNS, "reserve-returns", UNSTATED,                                                                   \
       "A region lacks its reserve of a strict cap for 12 s after any start or move, and of a quota or window for "    \
       "good after its shares have changed.")                                                                          \
