@@ -46,6 +46,11 @@ static inline bool hr_call_window_has_room(const struct hr_call_window *window)
     return window->used < window->steps / HR_CALL_WINDOW_STEPS;
 }
 
+static inline bool hr_call_window_has_shrunk(const struct hr_call_window *window)
+{
+    return window->steps < window->steps_max / 4 * 3;
+}
+
 /* The longest time in which an answer is quick. */
 static inline hr_ns hr_call_window_target_ns(const struct hr_call_window *window, hr_ns deadline_ns)
 {

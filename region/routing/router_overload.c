@@ -288,6 +288,14 @@ static hr_ns oldest_expires_at(const struct hr_router *router)
     return queued_at + (is_shed ? long_wait_ns(router) : queued_ns_max(router));
 }
 
+/* Where the window has shrunk and processor time is short, owners are slow rather than dead or waiting for a disk, and
+ * more checks would only make them slower. */
+static bool keeps_overdue_places(const struct hr_router *router)
+{
+    return hr_call_window_has_shrunk(&router->window) && router->read_wait_ns > 0;
+}
+
+/* An overdue check that keeps its place only ceases to hold up its own flow. */
 static void free_overdue_places(struct hr_router *router, hr_ns now)
 {
     router->window_wake_at = INT64_MAX;
@@ -298,8 +306,10 @@ static void free_overdue_places(struct hr_router *router, hr_ns now)
         }
         if (now < leaves_window_at(router, job)) {
             router->window_wake_at = hr_min(router->window_wake_at, leaves_window_at(router, job));
-        } else {
+        } else if (!keeps_overdue_places(router)) {
             hr_job_leave_window(router, job);
+        } else if (hr_fair_queue_is_in_flight(&router->queue, hr_job_index(router, job))) {
+            hr_fair_queue_end_flight(&router->queue, hr_job_index(router, job), false);
         }
     }
 }

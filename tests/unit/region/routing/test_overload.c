@@ -636,6 +636,22 @@ static void a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all(voi
     sim_close(sim);
 }
 
+static void a_busy_worker_keeps_the_places_of_a_window_that_has_shrunk(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region((struct sim_net){.delay_min = MS(9), .delay_max = MS(9)});
+    sim_set_read_wait(sim, 0, MS(1));
+    for (uint32_t ms = 0; ms < 150; ms++) {
+        flood_a_moment(sim);
+    }
+    const uint64_t sent = hr_router_counts(sim_router(sim, 0)).sent;
+    for (uint32_t ms = 0; ms < 180; ms++) { /* ten round trips */
+        flood_a_moment(sim);
+    }
+    assert_in_range(hr_router_counts(sim_router(sim, 0)).sent - sent, 9 * 64, 11 * 64);
+    sim_close(sim);
+}
+
 static void a_window_that_has_shrunk_refuses_no_key_for_a_dead_owner_while_it_has_room(void **state)
 {
     (void)state;
@@ -773,6 +789,7 @@ int main(void)
         cmocka_unit_test(a_refusal_after_a_silent_owner_marks_the_usage),
         cmocka_unit_test(a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end),
         cmocka_unit_test(a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all),
+        cmocka_unit_test(a_busy_worker_keeps_the_places_of_a_window_that_has_shrunk),
         cmocka_unit_test(a_window_that_has_shrunk_refuses_no_key_for_a_dead_owner_while_it_has_room),
         cmocka_unit_test(a_dead_second_owner_is_no_overload),
         cmocka_unit_test(a_short_stall_refuses_no_busy_key),
