@@ -67,6 +67,7 @@ static void open_core(struct boot *boot, uint32_t number)
         .rng_seed = 1,
     };
     struct hr_core_config config = hr_core_slice(&whole, (struct hr_slice){number, boot->count});
+    config.first = number == 0 ? NULL : boot->cores[0];
     boot->bytes = hr_core_bytes(&config);
     boot->memory[number] =
         mmap(NULL, boot->bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
