@@ -19,7 +19,7 @@ import seeds
 
 ONE_IN = 16
 MODES_OF = {
-    "shedding-stays": ("overload",),
+    "shedding-stays": ("heavy-keys",),
     "window-leaks": ("region", "fallback"),
     "detour-stays": ("across", "slow-links"),
     "relay-drops": ("across", "slow-links"),

@@ -122,7 +122,7 @@ reset-local     1 2 2 100 40s $across --faults whole-regions
 refund-local    1 2 2 100 40s $across --faults whole-regions
 override-local  1 2 2 100 40s $across --faults whole-regions
 next-period-lost 1 2 2 100 40s $across --faults whole-regions
-shedding-stays  1 1 3 1000 30s --workload customers --keys 200 --limits chaos/defects/overload.yaml --faults overload
+shedding-stays  1 1 3 1000 30s --workload mixed --keys 10 --limits chaos/defects/overload.yaml --faults overload
 window-leaks    1 1 3 300 30s --keys 10 --faults none
 detour-stays    1 3 2 100 50s $across --schedule chaos/defects/link.txt
 relay-drops     1 3 2 100 50s $across --schedule chaos/defects/link.txt

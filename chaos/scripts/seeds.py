@@ -100,6 +100,8 @@ MODES = (
          more="--keys 200"),
     Mode("overload", samples("overload"), nodes=(2, 3, 3), rps=(100, 200, 1000), seconds=(30, 40),
          faults=("overload", "overload", "overload,crash,pause,disk-slow"), workload="customers", more="--keys 200"),
+    Mode("heavy-keys", samples("overload"), nodes=(2, 3, 3), rps=(200, 1000), seconds=(30,), faults=("overload",),
+         more="--keys 10"),
 )
 
 
