@@ -170,7 +170,8 @@ def compete(part: float) -> None:
 class Region:
     """Three nodes on default settings, on the servers' core. They end with the stack."""
 
-    def __init__(self, stack: contextlib.ExitStack, build: pathlib.Path, workers: int = 1, limits: str = LIMITS) -> None:
+    def __init__(self, stack: contextlib.ExitStack, build: pathlib.Path, workers: int = 1,
+                 limits: str = LIMITS) -> None:
         self.stack = stack
         self.folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="headroom-flood-")))
         self.servers = stack.enter_context(everyday.cleartext_cluster(build, self.folder, limits, workers=workers))
