@@ -15,6 +15,15 @@
 #define SHORT_WAIT_PARTS 8
 #define SHORT_WAITS_COUNT_NS HR_NS_PER_S
 
+/* In CALM_NS. The smallest call window carries this many checks even if each takes as long as a long wait. */
+#define FLOOD_CHECKS_MIN 256U
+
+static void start_counting(struct hr_heavy_share *share, hr_ns now)
+{
+    share->counted_from = now;
+    share->checks = 0;
+}
+
 static void take_steps(struct hr_heavy_share *share, hr_ns now)
 {
     if (share->has_waited) {
@@ -37,6 +46,12 @@ void hr_heavy_share_note_wait(struct hr_heavy_share *share, hr_ns wait_ns, hr_ns
     if (wait_ns >= long_ns) {
         share->short_waits_count_until = now + SHORT_WAITS_COUNT_NS;
         share->refused_parts = PARTS;
+        start_counting(share, now);
+    } else if (now - share->counted_from >= CALM_NS) {
+        if (!hr_heavy_share_is_whole(share) && share->checks < FLOOD_CHECKS_MIN && !hr_defect(SHEDDING_STAYS)) {
+            *share = (struct hr_heavy_share){.updated_at = now};
+        }
+        start_counting(share, now);
     }
     if (wait_ns >= long_ns / SHORT_WAIT_PARTS && now < share->short_waits_count_until) {
         share->has_waited = true;
@@ -59,6 +74,7 @@ void hr_heavy_share_note_denial(struct hr_heavy_share *share)
 
 bool hr_heavy_share_refuses(struct hr_heavy_share *share)
 {
+    share->checks++;
     share->owed_parts += share->refused_parts;
     if (share->owed_parts < PARTS) {
         return false;

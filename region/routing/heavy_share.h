@@ -4,6 +4,9 @@
  * do not, so the heaviest keys get the time that the others leave. A worker that is not overloaded has short waits too.
  * So these count only for a second after a long one, and for as long as the heaviest keys are denied anyway.
  *
+ * A pause, a slow disk or a lossy link causes long waits too. So the share is whole again as soon as those have ended,
+ * if the heaviest keys send too little for a flood.
+ *
  * Thread: the caller's. Pure. */
 #ifndef HR_REGION_ROUTING_HEAVY_SHARE_H
 #define HR_REGION_ROUTING_HEAVY_SHARE_H
@@ -17,6 +20,8 @@
 struct hr_heavy_share {
     uint32_t refused_parts; /* of 1,024 */
     uint32_t owed_parts;    /* towards the next refusal */
+    uint32_t checks;        /* of the heaviest keys, since counted_from; an accepted one may count twice */
+    hr_ns counted_from;
     hr_ns updated_at, gains_from, short_waits_count_until;
     bool has_waited; /* since updated_at */
 };
