@@ -11,7 +11,10 @@
 #include "base/ring.h"
 #include "node/audit/log_file.h"
 
+/* The time between two flushes while entries come, and while none do. */
 #define PERIOD_NS (25 * HR_NS_PER_MS)
+#define IDLE_PERIOD_NS HR_NS_PER_S
+
 #define BATCH_BYTES ((size_t)2 * HR_ENTRY_BYTES_MAX)
 
 /* A disk that has failed is well again when it has taken everything for so long. */
@@ -34,9 +37,12 @@ struct hr_writer {
     struct queue *queues;
     _Atomic uint64_t written, lost, unwritten;
     uv_thread_t thread;
-    uv_cond_t stop;
-    uv_mutex_t lock; /* of all that follows, and of taking from the queues */
-    bool is_stopping, is_failing;
+    _Atomic bool is_idle; /* the next entry wakes the thread */
+    _Atomic bool is_stopping;
+    uv_cond_t wake;
+    uv_mutex_t wake_lock; /* never held during I/O, so a worker may take it */
+    uv_mutex_t lock;      /* of all that follows, and of taking from the queues */
+    bool is_failing;
     struct hr_wall failed_at;
     struct hr_wall flushed_at;           /* the start of the last flush: what is dropped is no older */
     struct hr_audit_loss losses[CAUSES]; /* of which the log has not been told */
@@ -235,15 +241,46 @@ static void write_mark(struct hr_writer *writer, const char *event)
     save_lost(writer, false);
 }
 
-/* It polls, so that a worker never makes a system call for an entry. */
+/* Called and returns with the lock. The thread announces that it is idle before it looks into the queues, and a worker
+ * publishes its entry before it looks at that flag, so one of them sees the other. */
+static void wait_for_entries(struct hr_writer *writer, hr_ns period_ns)
+{
+    if (period_ns == IDLE_PERIOD_NS) {
+        (void)atomic_exchange(&writer->is_idle, true); /* acquires what was published before the last exchange */
+        period_ns = oldest_queue(writer) == NULL ? IDLE_PERIOD_NS : PERIOD_NS;
+    }
+    uv_mutex_unlock(&writer->lock);
+    uv_mutex_lock(&writer->wake_lock);
+    if (!writer->is_stopping && (period_ns != IDLE_PERIOD_NS || writer->is_idle)) {
+        (void)uv_cond_timedwait(&writer->wake, &writer->wake_lock, (uint64_t)period_ns);
+    }
+    (void)atomic_exchange(&writer->is_idle, false);
+    uv_mutex_unlock(&writer->wake_lock);
+    uv_mutex_lock(&writer->lock);
+}
+
+static void wake(struct hr_writer *writer)
+{
+    uv_mutex_lock(&writer->wake_lock);
+    uv_cond_signal(&writer->wake);
+    uv_mutex_unlock(&writer->wake_lock);
+}
+
+/* It polls while entries come, so that a worker makes a system call only for the first entry after a lull. */
 static void run(void *user)
 {
     struct hr_writer *writer = user;
     uv_mutex_lock(&writer->lock);
     write_mark(writer, "started");
     while (!writer->is_stopping) {
-        hr_ns pause_ns = flush(writer) ? HR_NS_PER_MS / 10 : PERIOD_NS; /* a search needs the lock in between */
-        (void)uv_cond_timedwait(&writer->stop, &writer->lock, (uint64_t)pause_ns);
+        const uint64_t before = writer->written + writer->lost;
+        const bool has_more = flush(writer);
+        const bool had_entries = writer->written + writer->lost != before;
+        if (has_more) {
+            wait_for_entries(writer, HR_NS_PER_MS / 10); /* a search needs the lock in between */
+        } else {
+            wait_for_entries(writer, had_entries ? PERIOD_NS : IDLE_PERIOD_NS);
+        }
     }
     (void)flush(writer);
     write_mark(writer, "stopped");
@@ -253,13 +290,18 @@ static void run(void *user)
 bool hr_writer_put(struct hr_writer *writer, uint32_t queue, const struct hr_packer *entry)
 {
     struct queue *own = &writer->queues[queue];
-    if (hr_packer_fits(entry) && entry->wanted <= hr_ring_message_bytes_max((uint32_t)own->ring.bytes_max) &&
-        hr_ring_put(&own->ring, 0, hr_packer_bytes(entry))) {
+    const bool is_queued = hr_packer_fits(entry) &&
+                           entry->wanted <= hr_ring_message_bytes_max((uint32_t)own->ring.bytes_max) &&
+                           hr_ring_put(&own->ring, 0, hr_packer_bytes(entry));
+    if (is_queued) {
         (void)hr_ring_publish(&own->ring);
-        return true;
+    } else {
+        own->dropped++;
     }
-    own->dropped++;
-    return false;
+    if (atomic_exchange(&writer->is_idle, false)) {
+        wake(writer);
+    }
+    return is_queued;
 }
 
 int hr_writer_open_file(struct hr_writer *writer, uint64_t *generation)
@@ -346,11 +388,14 @@ static bool start_thread(struct hr_writer *writer)
     if (uv_mutex_init(&writer->lock) != 0) {
         return false;
     }
-    if (uv_cond_init(&writer->stop) == 0) {
-        if (uv_thread_create(&writer->thread, run, writer) == 0) {
-            return true;
+    if (uv_mutex_init(&writer->wake_lock) == 0) {
+        if (uv_cond_init(&writer->wake) == 0) {
+            if (uv_thread_create(&writer->thread, run, writer) == 0) {
+                return true;
+            }
+            uv_cond_destroy(&writer->wake);
         }
-        uv_cond_destroy(&writer->stop);
+        uv_mutex_destroy(&writer->wake_lock);
     }
     uv_mutex_destroy(&writer->lock);
     return false;
@@ -381,12 +426,11 @@ void hr_writer_close(struct hr_writer *writer)
     if (writer == NULL) {
         return;
     }
-    uv_mutex_lock(&writer->lock);
     writer->is_stopping = true;
-    uv_cond_signal(&writer->stop);
-    uv_mutex_unlock(&writer->lock);
+    wake(writer);
     (void)uv_thread_join(&writer->thread); /* fails only for what is no thread */
-    uv_cond_destroy(&writer->stop);
+    uv_cond_destroy(&writer->wake);
+    uv_mutex_destroy(&writer->wake_lock);
     uv_mutex_destroy(&writer->lock);
     free_writer(writer);
 }
