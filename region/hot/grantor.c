@@ -196,6 +196,7 @@ static void hold(struct hr_grantor *grantor, struct hr_granted_block *block, int
         grantor->held_count++;
     }
     block->expires_at = hr_max(until, block->expires_at);
+    grantor->due_at = hr_min(grantor->due_at, block->expires_at);
 }
 
 /* Returns the verb of the answer, and fills in `grant` for HR_HOT_GRANT. */
@@ -322,6 +323,7 @@ void hr_grantor_receive(struct hr_grantor *grantor, uint64_t from, const struct 
 void hr_grantor_tick(struct hr_grantor *grantor, struct hr_now now)
 {
     grantor->outstanding.has_new_recall = false;
+    grantor->due_at = hr_next_beat(now.steady, HR_HOT_RENEW_NS);
     for (uint32_t i = 0; i < grantor->slots.fresh; i++) {
         struct hr_granted_block *block = &grantor->blocks[i];
         if (block->state == BLOCK_FREE || !expire(grantor, block, now) || block->state != BLOCK_HELD) {
@@ -332,6 +334,8 @@ void hr_grantor_tick(struct hr_grantor *grantor, struct hr_now now)
             block->recalled_at = now.steady;
             post(grantor, block, HR_HOT_RECALL);
         }
+        const hr_ns due_at = block->record->is_recalled ? block->recalled_at + RECALL_AGAIN_NS : block->expires_at;
+        grantor->due_at = hr_min(grantor->due_at, due_at);
     }
 }
 

@@ -43,6 +43,7 @@ struct hr_grantor {
     struct hr_slots slots;
     uint32_t held_count;
     hr_ns paused_until;
+    hr_ns due_at;      /* the next tick: when a held block expires or is recalled again, or else with the renewals */
     bool has_recalled; /* a recall is complete; cleared by the code that wakes the waiting requests */
     struct hr_grantor_counts counts;
 };

@@ -3,7 +3,6 @@
 #include "base/defect.h"
 #include "base/minmax.h"
 
-#define RENEW_NS (100 * HR_NS_PER_MS)
 #define IDLE_NS HR_NS_PER_S
 #define SHARED_IDLE_NS (5 * HR_NS_PER_S)
 #define SEQUENTIAL_NS (500 * HR_NS_PER_MS)
@@ -14,7 +13,7 @@
 /* A RETURN is resent after this time, or after a quarter of the time since the first if that is longer. Shared
  * blocks lapse by the thousand, and resending them as often would crowd out requests to an owner that is slow. */
 #define RETURN_AGAIN_NS (10 * HR_NS_PER_MS)
-#define RETURN_LAPSED_AGAIN_NS RENEW_NS
+#define RETURN_LAPSED_AGAIN_NS HR_HOT_RENEW_NS
 #define RETURNING_NS_MAX (10 * HR_NS_PER_S)
 
 /* The smallest useful block, in requests. */
@@ -59,10 +58,25 @@ static void post(struct hr_holder *holder, const struct hr_held_block *held, str
     hr_hot_post(holder->config.batches, held->owner, &entry);
 }
 
-/* For an open block: its grant has ended, or the first has not come in time. */
+/* For an open block: when its grant ends, or the first is overdue. */
+static hr_ns expires_at(const struct hr_held_block *held)
+{
+    return held->block.valid_until != 0 ? held->block.valid_until : held->since + HR_HOT_LIFETIME_NS;
+}
+
 static bool has_expired(const struct hr_held_block *held, hr_ns now)
 {
-    return now >= (held->block.valid_until != 0 ? held->block.valid_until : held->since + HR_HOT_LIFETIME_NS);
+    return now >= expires_at(held);
+}
+
+/* Makes sure that a tick comes when the block is due or expires. */
+static void schedule(struct hr_holder *holder, const struct hr_held_block *held)
+{
+    holder->due_at = hr_min(holder->due_at, held->due_at);
+    if (held->state == BLOCK_OPEN) {
+        holder->due_at = hr_min(holder->due_at, expires_at(held));
+        holder->due_at = hr_min(holder->due_at, holder->concurrent_at + SEQUENTIAL_NS);
+    }
 }
 
 /* The block of an exhausted counter is useful only while it denies requests. */
@@ -133,6 +147,7 @@ void hr_holder_return_all(struct hr_holder *holder, hr_ns now)
             held->due_at = hr_min(held->due_at, now + RETURN_AGAIN_NS);
         }
     }
+    holder->due_at = now;
 }
 
 /* --- requesting --- */
@@ -165,6 +180,7 @@ static struct hr_held_block *add_block(struct hr_holder *holder, const struct hr
         .used_at = now};
     hr_id_index_insert(&holder->index, touch->counter, slot);
     holder->open_count++;
+    schedule(holder, &holder->blocks[slot]);
     return &holder->blocks[slot];
 }
 
@@ -177,7 +193,7 @@ static void ask(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
 {
     hr_assert(held->state == BLOCK_OPENING);
     held->is_asked = true;
-    held->due_at = now + (held->is_shared ? HR_HOT_LIFETIME_NS : RENEW_NS);
+    held->due_at = now + (held->is_shared ? HR_HOT_LIFETIME_NS : HR_HOT_RENEW_NS);
     post(holder, held,
          (struct hr_hot_entry){.verb = HR_HOT_OPEN,
                                .counter = held->block.counter,
@@ -211,7 +227,8 @@ static void resize(struct hr_held_block *held, hr_ns now)
 {
     struct hr_hot_block *block = &held->block;
     uint64_t measured_ns = (uint64_t)hr_max(now - held->reported_at, MEASURE_NS_MIN);
-    uint64_t demand = hr_u128_saturate(hr_u128_div(hr_u128_mul(block->demanded, RENEW_NS), measured_ns), HR_COST_MAX);
+    uint64_t demand =
+        hr_u128_saturate(hr_u128_div(hr_u128_mul(block->demanded, HR_HOT_RENEW_NS), measured_ns), HR_COST_MAX);
     if (block->largest_cost > 0) {
         held->least = REQUESTS_MIN * block->largest_cost;
     }
@@ -228,8 +245,9 @@ static void report(struct hr_holder *holder, struct hr_held_block *held, hr_ns n
     hr_assert(held->state == BLOCK_OPEN);
     resize(held, now);
     held->reported_at = now;
-    held->due_at = now + RENEW_NS;
+    held->due_at = hr_next_beat(now + MEASURE_NS_MIN, HR_HOT_RENEW_NS);
     held->renew_at = UINT64_MAX;
+    schedule(holder, held);
     post(holder, held,
          (struct hr_hot_entry){.verb = HR_HOT_REPORT, .stamp = now, .wanted = held->wanted, .least = held->least});
 }
@@ -346,6 +364,9 @@ void hr_holder_receive(struct hr_holder *holder, uint64_t from, const struct hr_
     } else {
         give_back(holder, held, now);
     }
+    if (held->state != BLOCK_FREE) {
+        schedule(holder, held);
+    }
 }
 
 /* --- time --- */
@@ -365,6 +386,7 @@ static void tick_block(struct hr_holder *holder, struct hr_held_block *held, hr_
 
 void hr_holder_tick(struct hr_holder *holder, hr_ns now)
 {
+    holder->due_at = INT64_MAX;
     for (uint32_t i = 0; i < holder->slots.fresh; i++) {
         struct hr_held_block *held = &holder->blocks[i];
         if (held->state == BLOCK_OPEN && now - holder->concurrent_at >= SEQUENTIAL_NS) {
@@ -373,6 +395,9 @@ void hr_holder_tick(struct hr_holder *holder, hr_ns now)
             interrupt(holder, held, now);
         } else if (held->state != BLOCK_FREE && now >= held->due_at) {
             tick_block(holder, held, now);
+        }
+        if (held->state != BLOCK_FREE) {
+            schedule(holder, held);
         }
     }
 }

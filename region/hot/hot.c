@@ -1,7 +1,9 @@
 #include "region/hot/hot.h"
 
 #include "base/defect.h"
+#include "base/minmax.h"
 
+/* The shortest time between ticks, each of which visits all blocks. */
 #define TICK_NS (10 * HR_NS_PER_MS)
 #define HANDOVER_PAUSE_NS HR_NS_PER_S
 
@@ -56,7 +58,11 @@ hr_ns hr_hot_deadline(const struct hr_hot *hot)
     if (hot->grantor.outstanding.has_new_recall) {
         return 0;
     }
-    return hot->grantor.slots.count + hot->holder.slots.count > 0 ? hot->tick_at : INT64_MAX;
+    if (hot->grantor.slots.count + hot->holder.slots.count == 0) {
+        return INT64_MAX;
+    }
+    const hr_ns due_at = hr_hot_is_on(hot) ? hr_min(hot->holder.due_at, hot->grantor.due_at) : 0;
+    return hr_max(hot->tick_at, due_at);
 }
 
 bool hr_hot_tick(struct hr_hot *hot, struct hr_now now)

@@ -22,6 +22,9 @@
 /* The longest validity of a grant, from when the holder sent its report. */
 #define HR_HOT_LIFETIME_NS (250 * HR_NS_PER_MS)
 
+/* Blocks are renewed at multiples of this, together with the heartbeats. */
+#define HR_HOT_RENEW_NS (100 * HR_NS_PER_MS)
+
 /* At most this fraction of what a counter has left is outstanding, divided among at least two holders. */
 #define HR_HOT_PARTS 4U
 #define HR_HOT_SHARED_PARTS 100U

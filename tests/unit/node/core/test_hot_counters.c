@@ -17,6 +17,7 @@ static struct cluster cluster;
 
 static struct {
     uint64_t sent, admitted, denied, failed;
+    uint64_t other_connection; /* 0: the calls come over the first */
     uint32_t turn, of_org[ORGS];
     struct hr_response_decision last;
 } seen;
@@ -64,7 +65,8 @@ static void send(uint32_t index, enum hr_method method, struct hr_params params)
     int key_bytes = snprintf(key, sizeof(key), "k%u", (unsigned)(seen.sent++ % KEYS));
     params.present |= BIT(ATTRIBUTES);
     params.attributes[params.attribute_count++] = (struct hr_attribute){HR_SPAN("key"), {key, (size_t)key_bytes}};
-    struct hr_call call = {.connection = 1, .method = method, .params = cluster_encode(&params)};
+    struct hr_call call = {
+        .connection = 1 + seen.other_connection, .method = method, .params = cluster_encode(&params)};
     hr_core_prepare(cluster.cores[index], &call, 1);
     cluster_serve(&cluster, index, &call, note_answer);
 }
@@ -254,6 +256,20 @@ static void answers_are_exact_again_after_the_load(void **state)
         pass(MS);
     }
     assert_int_equal(totals().blocks, 0);
+}
+
+static void callers_on_several_connections_keep_their_blocks_without_overlapping(void **state)
+{
+    (void)state;
+    open_hot(QUOTA("1000000"));
+    const uint64_t coordinated = totals().coordinated;
+    for (uint32_t i = 0; i < 400; i++) {
+        seen.other_connection = i / 3 % 2;
+        assert_true(ask(i % 3, costing(1))->allowed);
+        pass(5 * MS);
+    }
+    assert_int_equal(totals().blocks, 2);
+    assert_int_equal(totals().coordinated, coordinated);
 }
 
 static void a_quota_admits_all_of_its_units_before_it_denies(void **state)
@@ -915,6 +931,7 @@ int main(void)
         TEST(a_retry_is_answered_as_soon_as_its_first_try),
         TEST(a_sequential_caller_sees_every_unit),
         TEST(answers_are_exact_again_after_the_load),
+        TEST(callers_on_several_connections_keep_their_blocks_without_overlapping),
         TEST(a_quota_admits_all_of_its_units_before_it_denies),
         TEST(a_request_that_needs_outstanding_units_waits_for_them),
         TEST(a_request_that_another_limit_denies_spends_no_block),
