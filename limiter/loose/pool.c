@@ -10,6 +10,12 @@
 
 #define RELEASE_ROUNDS 9 /* longer than most round trips */
 
+/* A message costs as much as a hundred reports. So the first words of the lazy set become due only in every ninth
+ * round. The others are spread over all rounds, or a large pool would delay the urgent reports with its bursts. */
+#define GROUP_ROUNDS 9U
+#define GROUPED_WORDS (16 * HR_USAGE_LAZY_ROUNDS)
+_Static_assert(HR_USAGE_LAZY_ROUNDS % GROUP_ROUNDS == 0, "the groups cover all rounds");
+
 void hr_usage_pool_init(struct hr_usage_pool *pool, uint32_t records_max, const struct hr_usage_regions *regions,
                         struct hr_bump *bump)
 {
@@ -176,16 +182,25 @@ void hr_usage_mark(struct hr_usage_pool *pool, uint32_t index, bool is_due)
     (is_due ? pool->due : pool->lazy)[index / 64] |= bit_of(index);
 }
 
+static void promote_words(struct hr_usage_pool *pool, uint32_t first, uint32_t step, uint32_t end)
+{
+    for (uint32_t word = first; word < end; word += step) {
+        for (uint64_t bits = pool->lazy[word]; bits != 0; bits &= bits - 1) {
+            hr_usage_mark(pool, word * 64 + (uint32_t)__builtin_ctzll(bits), true);
+        }
+    }
+}
+
 void hr_usage_promote(struct hr_usage_pool *pool, uint32_t round)
 {
     if (round % RELEASE_ROUNDS == 0) {
         pool->releases.next = pool->releases.first;
     }
-    for (uint32_t word = round % HR_USAGE_LAZY_ROUNDS; word <= pool->end / 64; word += HR_USAGE_LAZY_ROUNDS) {
-        for (uint64_t bits = pool->lazy[word]; bits != 0; bits &= bits - 1) {
-            hr_usage_mark(pool, word * 64 + (uint32_t)__builtin_ctzll(bits), true);
-        }
+    const uint32_t phase = round % HR_USAGE_LAZY_ROUNDS, words = pool->end / 64 + 1;
+    if (phase % GROUP_ROUNDS == 0) {
+        promote_words(pool, phase / GROUP_ROUNDS, HR_USAGE_LAZY_ROUNDS / GROUP_ROUNDS, hr_min(words, GROUPED_WORDS));
     }
+    promote_words(pool, GROUPED_WORDS + phase, HR_USAGE_LAZY_ROUNDS, words);
 }
 
 uint32_t hr_usage_next_due(struct hr_usage_pool *pool)

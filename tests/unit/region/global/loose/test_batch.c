@@ -17,12 +17,12 @@ static uint32_t sent[REGIONS][HR_USAGE_CLASSES]; /* in the last tick */
 static uint32_t resyncs[REGIONS];
 static hr_ns ack_delay_ns; /* of B */
 
-static void open_sender(struct hr_rule rule)
+static void open_sender_for(struct hr_rule rule, uint32_t customers)
 {
     start(rule);
     fixture_close(&world.regions[A]);
     fixture_open(&world.regions[A],
-                 (struct hr_limiter_sizes){.counters_max = 3 * CUSTOMERS, .limits_max = 4, .regions = three(A)});
+                 (struct hr_limiter_sizes){.counters_max = 3 * customers, .limits_max = 4, .regions = three(A)});
     fixture_load(&world.regions[A], &world.limit, 1);
     memset(&peers, 0, sizeof(peers));
     memset(&batch, 0, sizeof(batch));
@@ -38,6 +38,11 @@ static void open_sender(struct hr_rule rule)
     batch.worker_count = 1;
     batch.peers = &peers;
     batch.map = map;
+}
+
+static void open_sender(struct hr_rule rule)
+{
+    open_sender_for(rule, CUSTOMERS);
 }
 
 static void spend(uint32_t first, uint32_t count, uint64_t cost)
@@ -291,6 +296,39 @@ static void counters_of_a_partition_that_has_moved_leave_the_queues(void **state
     finish();
 }
 
+/* Returns the number of rounds that made reports due. */
+static uint32_t promote_all(uint32_t customers, uint32_t burst_max)
+{
+    uint32_t rounds = 0;
+    open_sender_for(slow(HR_QUOTA, CAPACITY), customers);
+    spend(0, customers, 1);
+    tick(WIDE);
+    spend(0, customers, 1);
+    assert_int_equal(pool(A)->due_count, 0);
+    for (uint32_t round = 0; round < HR_USAGE_LAZY_ROUNDS; round++) {
+        const uint32_t before = pool(A)->due_count;
+        hr_usage_promote(pool(A), round);
+        assert_in_range(pool(A)->due_count - before, 0, burst_max);
+        rounds += pool(A)->due_count > before;
+    }
+    assert_int_equal(pool(A)->due_count, customers);
+    return rounds;
+}
+
+static void the_lazy_reports_of_a_small_pool_share_few_messages(void **state)
+{
+    (void)state;
+    assert_int_equal(promote_all(CUSTOMERS, CUSTOMERS / 4), 5);
+    finish();
+}
+
+static void the_lazy_reports_of_a_large_pool_come_in_bounded_bursts(void **state)
+{
+    (void)state;
+    assert_int_equal(promote_all(80000, 5 * HR_LOOSE_REPORTS_MAX), HR_USAGE_LAZY_ROUNDS);
+    finish();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -305,6 +343,8 @@ int main(void)
         cmocka_unit_test(a_spent_quota_goes_first_after_its_limit_was_removed_and_put_back),
         cmocka_unit_test(a_bucket_that_has_refilled_while_it_waited_is_not_reported),
         cmocka_unit_test(counters_of_a_partition_that_has_moved_leave_the_queues),
+        cmocka_unit_test(the_lazy_reports_of_a_small_pool_share_few_messages),
+        cmocka_unit_test(the_lazy_reports_of_a_large_pool_come_in_bounded_bursts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
