@@ -159,6 +159,11 @@ struct hr_limiter_usage hr_limiter_usage(const struct hr_limiter *limiter)
     };
 }
 
+bool hr_limiter_is_table_changing(const struct hr_limiter *limiter)
+{
+    return limiter->table.is_changing;
+}
+
 uint64_t hr_limiter_cell_count_max(const struct hr_limiter *limiter)
 {
     return hr_table_cells_for(limiter->table.homes_max);

@@ -171,6 +171,7 @@ struct hr_limiter_usage {
 };
 uint64_t hr_limiter_cell_count(const struct hr_limiter *limiter); /* the cells of one full sweep pass */
 uint64_t hr_limiter_cell_count_max(const struct hr_limiter *limiter);
+bool hr_limiter_is_table_changing(const struct hr_limiter *limiter); /* it grows, or adapts to new limits */
 struct hr_limiter_usage hr_limiter_usage(const struct hr_limiter *limiter);
 
 /* Where the counter table lies at its full size. It grows from the front. */

@@ -244,6 +244,11 @@ void hr_swim_tick(struct hr_swim *swim, hr_ns now)
     swim->deadline = next_deadline(swim);
 }
 
+void hr_swim_set_hears_region(struct hr_swim *swim, bool hears_region)
+{
+    swim->hears_region = hears_region;
+}
+
 hr_ns hr_swim_deadline(const struct hr_swim *swim)
 {
     return swim->deadline; /* 0 before the first tick, which is thus due */

@@ -108,6 +108,10 @@ void hr_swim_receive(struct hr_swim *swim, uint64_t from, struct hr_span body, h
 void hr_swim_tick(struct hr_swim *swim, hr_ns now);
 hr_ns hr_swim_deadline(const struct hr_swim *swim);
 
+/* Tells whether the heartbeats of all near members arrive. While they do and there is no rumor to spread, a probe would
+ * find nothing new, so only every fifth near period has one. */
+void hr_swim_set_hears_region(struct hr_swim *swim, bool hears_region);
+
 /* Announces that this node is leaving. It keeps answering, but stops probing. */
 void hr_swim_leave(struct hr_swim *swim, hr_ns now);
 

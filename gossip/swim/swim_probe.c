@@ -12,6 +12,8 @@
 #define WAIT_US_MIN 1000U
 #define WAIT_US_MAX 10000000U
 
+#define SKIPPED_PROBES_MAX 4U /* in a row */
+
 /* Lifeguard's local health multiplier: a node that gets no answers, or is suspected, lengthens its own timeouts. */
 
 static void raise_health(struct hr_swim *swim)
@@ -49,6 +51,13 @@ static uint32_t next_target(const struct hr_swim *swim, struct hr_swim_rotation 
         }
     }
     return HR_MEMBER_NONE;
+}
+
+/* Probes also carry rumors, and restore the local health. */
+static bool may_skip_near_probe(const struct hr_swim *swim)
+{
+    const bool has_rumors = swim->news_count[true] > 0 || swim->suspect_count > 0;
+    return swim->hears_region && !has_rumors && swim->counts.health == 0 && swim->skipped_probes < SKIPPED_PROBES_MAX;
 }
 
 static void begin_period(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns now)
@@ -153,10 +162,16 @@ static void step(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns 
     if (rotation->stage != HR_SWIM_IDLE) {
         fail(swim, rotation, now);
     }
-    begin_period(swim, rotation, now);
     if (rotation == &swim->near) {
         swim->answers_left = HR_SWIM_ANSWERS_MAX;
+        if (may_skip_near_probe(swim)) {
+            swim->skipped_probes++;
+            rotation->period_at = hr_next_beat(now, rotation->pace.period_ns); /* with the node's other timers */
+            return;
+        }
+        swim->skipped_probes = 0;
     }
+    begin_period(swim, rotation, now);
 }
 
 /* --- indirect probes for other members --- */

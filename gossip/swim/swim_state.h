@@ -82,6 +82,8 @@ struct hr_swim {
     char regions[HR_SWIM_REGIONS_MAX][HR_MEMBER_NAME_BYTES_MAX + 1];
     struct hr_swim_stranger stranger;
     uint8_t *message; /* buffer for one outgoing message */
+    bool hears_region;
+    uint32_t skipped_probes; /* near periods since the last probe */
 };
 
 static inline struct hr_member *hr_swim_self(struct hr_swim *swim)

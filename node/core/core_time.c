@@ -115,6 +115,8 @@ static void tick_region(struct hr_node_state *node, struct hr_now now)
         sum_refused(node);
     }
     if (now.steady >= hr_swim_deadline(node->swim)) {
+        const bool is_serving = hr_ownership_wait_state(node->ownership).reason == HR_WAIT_NONE;
+        hr_swim_set_hears_region(node->swim, is_serving && hr_ownership_hears_all(node->ownership, NULL, now.steady));
         hr_swim_tick(node->swim, now.steady);
     }
     hr_node_note_members(node, now.steady);

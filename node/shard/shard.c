@@ -7,9 +7,9 @@
 /* A full pass of the sweep takes about this long. */
 #define SWEEP_PASS_NS (10 * HR_NS_PER_S)
 
-/* A small table is swept in fewer steps, aligned with the ownership's ticks, because each step is short anyway. */
+/* A small table is swept with the heartbeats, because each step is short anyway. */
 #define TICK_NS (10 * HR_NS_PER_MS)
-#define TICK_SMALL_NS (25 * HR_NS_PER_MS)
+#define TICK_SMALL_NS (100 * HR_NS_PER_MS)
 #define SMALL_CELLS_MAX (UINT64_C(1) << 18)
 
 /* Speed-up of the sweep during a compaction. A longer compaction leaves more writes in the log. */
@@ -124,13 +124,20 @@ hr_ns hr_shard_deadline(const struct hr_shard *shard)
     return is_flush_first ? shard->flush_at : shard->tick_at;
 }
 
+/* Growth and settling have a limit for each step, and waiting requests have a deadline. */
+static bool needs_short_tick(const struct hr_shard *shard)
+{
+    return hr_limiter_cell_count(shard->limiter) > SMALL_CELLS_MAX || hr_limiter_is_table_changing(shard->limiter) ||
+           shard->waiting.waiting.head != 0 || shard->waiting.ready.head != 0;
+}
+
 void hr_shard_tick(struct hr_shard *shard, struct hr_now now)
 {
     if (now.steady < shard->tick_at) {
         return;
     }
     uint64_t all = hr_limiter_cell_count(shard->limiter);
-    hr_ns every = all <= SMALL_CELLS_MAX ? TICK_SMALL_NS : TICK_NS;
+    hr_ns every = needs_short_tick(shard) ? TICK_NS : TICK_SMALL_NS;
     uint64_t cells = all / (uint64_t)(SWEEP_PASS_NS / every) + 1;
     cells *= shard->log->is_compacting ? COMPACTION_PACE : 1;
     hr_limiter_sweep(shard->limiter, (uint32_t)cells, now);

@@ -145,7 +145,8 @@ static void drain_changes(struct hr_shard *shard, struct hr_now now, bool force)
         shard->flush_at = now.steady; /* the first flush counts as due from now */
     }
     if (is_all) { /* otherwise the rest goes as soon as this batch is stored */
-        shard->flush_at = now.steady + shard->flush_interval_ns;
+        /* Aligned, so that the copies share a wake-up and a packet with the heartbeats. */
+        shard->flush_at = hr_next_beat(now.steady, hr_max(shard->flush_interval_ns, (hr_ns)1));
         shard->sent_since = shard->changed_since;
         shard->copying_since = shard->uncopied_since;
         shard->changed_since = shard->uncopied_since = 0;

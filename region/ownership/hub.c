@@ -3,11 +3,12 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 
 #define LATE_NS (HR_HEARTBEAT_NS * 3 / 2)
 /* How long heartbeats stay direct after the last reason for it. */
 #define DIRECT_NS (2 * HR_NS_PER_S)
-/* The hub collects heartbeats until the next multiple of this, which is its next tick. */
+/* The hub collects heartbeats until the next multiple of this. */
 #define COLLECT_NS (HR_HEARTBEAT_NS / 4)
 #define ENTRY_BYTES_MAX (22 + 2 * HR_HUB_BODY_BYTES_MAX)
 
@@ -148,6 +149,17 @@ void hr_hub_flush(struct hr_hub *hub, hr_ns now)
             flush_queue(hub, (uint8_t)slot, now);
         }
     }
+}
+
+hr_ns hr_hub_deadline(const struct hr_hub *hub)
+{
+    hr_ns deadline = INT64_MAX;
+    for (uint32_t slot = 0; slot < hub->view->peer_count; slot++) {
+        if (hub->peers[slot].count > 0) {
+            deadline = hr_min(deadline, hub->peers[slot].flush_at);
+        }
+    }
+    return deadline;
 }
 
 bool hr_hub_read(struct hr_hub *hub, const struct hr_peer *sender, struct hr_le_reader *in, hr_ns now,

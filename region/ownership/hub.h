@@ -51,6 +51,9 @@ void hr_hub_send(struct hr_hub *hub, const struct hr_peer *peer, enum hr_peer_me
                  hr_ns now);
 void hr_hub_flush(struct hr_hub *hub, hr_ns now);
 
+/* When collected heartbeats are next to be sent on; INT64_MAX: there are none. */
+hr_ns hr_hub_deadline(const struct hr_hub *hub);
+
 /* When the peer's next heartbeat is due. Relayed ones go by the hub's clock, so that they reach it together. */
 hr_ns hr_hub_next_beat(const struct hr_hub *hub, const struct hr_peer *peer, hr_ns now);
 

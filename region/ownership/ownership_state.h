@@ -33,7 +33,8 @@ struct hr_ownership {
     bool has_shares;         /* see hr_ownership_set_has_shares */
     bool stores_successions; /* once the store has them they are kept current, or an outdated pin would count */
     enum hr_store_state announced_store;
-    hr_ns ticked_at, tick_at;
+    hr_ns ticked_at, tick_at;        /* a settled node sleeps beyond tick_at, unless that is 0 */
+    hr_ns paused_from;               /* the next tick is late, and this node counts as paused until it comes */
     hr_ns awaits_lease_until;        /* after a pause */
     hr_ns eviction_due_at;           /* see hr_ownership_await_eviction */
     hr_ns majority_since;            /* see hr_ownership_confirm_map */

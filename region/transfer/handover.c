@@ -239,3 +239,9 @@ void hr_handover_tick(struct hr_handover *handover, struct hr_now now)
                      hr_min(partitions_per_tick(handover->hand.holdings), DROPS_MAX), now);
     hr_recovery_tick(&handover->recovery, partitions_per_tick(handover->hand.holdings), now.steady);
 }
+
+bool hr_handover_has_work(const struct hr_handover *handover)
+{
+    return handover->hand.holdings->dropped > 0 || handover->hand.shed.is_reviewing ||
+           hr_recovery_offered_count(&handover->recovery) > 0;
+}

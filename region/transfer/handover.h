@@ -71,6 +71,9 @@ void hr_handover_drop_leftovers(struct hr_handover *handover, struct hr_now now)
 /* Background work, once a tick: drops some partitions in which this node has no role, and paces recovery. */
 void hr_handover_tick(struct hr_handover *handover, struct hr_now now);
 
+/* True if the next tick has such work. */
+bool hr_handover_has_work(const struct hr_handover *handover);
+
 /* Queues whatever is due and fits into the streams. */
 void hr_handover_pump(struct hr_handover *handover, struct hr_now now);
 

@@ -56,6 +56,7 @@ struct hr_shed {
     uint32_t missing;              /* partitions that are not HR_COPY_KEPT */
     uint32_t refused;              /* those of them that are HR_COPY_REFUSED */
     uint32_t next;                 /* where the review continues */
+    bool is_reviewing;             /* at the last tick, memory was short or copies were missing */
 };
 
 /* What migration, replication and recovery share: the streams, and buffers for one message. */

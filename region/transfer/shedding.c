@@ -161,6 +161,7 @@ void hr_shedding_tick(struct hr_hand *hand, const struct hr_recovery *recovery, 
         levels[worker] = hr_limiter_memory_level(holdings->limiters[worker]);
         has_work |= levels[worker] >= HR_MEMORY_SHORT;
     }
+    hand->shed.is_reviewing = has_work;
     for (uint32_t i = 0; has_work && hand->view->self != HR_NODE_NONE && i < HR_PARTITIONS && count > 0; i++) {
         uint32_t p = hand->shed.next++ % HR_PARTITIONS;
         if (!hr_recovery_keeps(recovery, p)) {

@@ -13,7 +13,8 @@
 #define MAP_ENTRY_OWNER ".owner."
 #define MAP_ENTRY_STOPPED ".stopped."
 
-/* Partitions are synchronized this often, and at a request for one that is not known to be owned. */
+/* Partitions are synchronized this often, and at a request for one that is not known to be owned. Without strict caps
+ * no request waits for the keeper, so once a tick is enough. */
 #define SYNC_NS (10 * HR_NS_PER_MS)
 
 /* This long after first contact with another region, any existing map entries would have arrived. */
@@ -440,7 +441,8 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
     bool is_due = now.steady >= keeper->sync_at || version != keeper->partitions.map_version;
     keeper->partitions.map_version = version;
     if (is_due) {
-        keeper->sync_at = now.steady + SYNC_NS;
+        keeper->sync_at =
+            hr_cap_keeper_has_limits(keeper) ? now.steady + SYNC_NS : hr_next_beat(now.steady, HR_CAP_TICK_NS);
         hr_cap_partitions_sync(keeper);
         learn_single_owners(keeper);
         follow_members(keeper);

@@ -5,6 +5,9 @@
 
 #define PACKETS_PER_NODE 45
 
+/* Ten with the heartbeats, and a few for the probes. */
+#define TIMERS_PER_NODE 15
+
 static struct cluster cluster;
 static uint64_t digests[CLUSTER_NODES_MAX];
 
@@ -98,6 +101,51 @@ static void each_node_adds_as_many_packets(void **state)
     }
 }
 
+static void an_idle_node_sleeps_until_its_next_heartbeats(void **state)
+{
+    (void)state;
+    uint32_t timers = 0;
+    open_idle(3);
+    for (uint32_t ms = 0; ms < 10000; ms++) {
+        for (uint32_t i = 0; i < cluster.count; i++) {
+            timers += hr_core_deadline(cluster.cores[i]) <= cluster_now(&cluster, i).steady + HR_NS_PER_MS;
+        }
+        run_ms(1);
+    }
+    assert_in_range(timers / 10, 10 * cluster.count, TIMERS_PER_NODE * cluster.count);
+    cluster_deinit(&cluster);
+}
+
+/* A question about a later time, without a tick before it, is that of a node that was paused until then. */
+static void a_pause_that_begins_in_a_sleep_is_not_taken_for_a_peers_silence(void **state)
+{
+    (void)state;
+    const hr_ns silence_ns_max = HR_HEARTBEAT_NS * 3 / 2 + HR_NS_PER_MS;
+    open_idle(3);
+    for (uint32_t ms = 0; ms < 300; ms++) {
+        run_ms(1);
+        for (uint32_t pair = 0; pair < 6; pair++) {
+            const uint32_t index = pair / 2, other = (index + 1 + pair % 2) % 3;
+            for (hr_ns pause_ns = 0; pause_ns < HR_NS_PER_S; pause_ns += 20 * HR_NS_PER_MS) {
+                const hr_ns now = cluster_now(&cluster, index).steady + pause_ns;
+                assert_true(hr_ownership_seems_alive(ownership_of(index), id_of(other), silence_ns_max, now));
+            }
+        }
+    }
+    cluster_deinit(&cluster);
+}
+
+static void a_sleep_is_not_taken_for_a_pause(void **state)
+{
+    (void)state;
+    open_idle(3);
+    cluster_crash(&cluster, 1);
+    run_ms(202);
+    assert_false(
+        hr_ownership_seems_alive(ownership_of(0), id_of(1), 2 * HR_HEARTBEAT_NS, cluster_now(&cluster, 0).steady));
+    cluster_deinit(&cluster);
+}
+
 static void a_crash_is_noticed_in_time_and_disturbs_no_other_node(void **state)
 {
     (void)state;
@@ -166,6 +214,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_node_adds_as_many_packets),
+        cmocka_unit_test(an_idle_node_sleeps_until_its_next_heartbeats),
+        cmocka_unit_test(a_pause_that_begins_in_a_sleep_is_not_taken_for_a_peers_silence),
+        cmocka_unit_test(a_sleep_is_not_taken_for_a_pause),
         cmocka_unit_test(a_crash_is_noticed_in_time_and_disturbs_no_other_node),
         cmocka_unit_test(a_cut_link_is_noticed_and_no_other),
         cmocka_unit_test(all_nodes_learn_of_other_limits),
