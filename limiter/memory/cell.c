@@ -50,11 +50,36 @@ void hr_cell_note_lowered(struct hr_cell *cell, const struct hr_version *old, st
     }
 }
 
+/* True if a record that was saved under a retired version means the same under its successor. A record has no capacity
+ * unless it is a variant's, so this holds if the load has changed nothing else. */
+static bool has_same_records(const struct hr_version *old, const struct hr_version *next)
+{
+    const struct hr_rule *from = &old->rule, *to = &next->rule;
+    const bool has_same_rule = from->algorithm == to->algorithm && from->rate == to->rate &&
+                               from->period_ns == to->period_ns && from->starts == to->starts && old->same_calendar;
+    const bool has_same_scope = old->is_loose == next->is_loose && (old->is_loose || old->strict_number == 0);
+    return has_same_rule && has_same_scope && old->base == 0 && hr_id128_equal(old->key_shape, next->key_shape) &&
+           old->shape == next->shape && old->durability == next->durability &&
+           old->keeps_previous == next->keeps_previous;
+}
+
+/* True if a cell of a retired version needs no new record. Otherwise a new amount would have every counter of its limit
+ * saved and replicated again. Reserved units were granted under the old amount. */
+static bool keeps_record(const struct hr_limiter *limiter, const struct hr_cell *cell)
+{
+    const struct hr_version *all = limiter->versions.versions, *version = hr_cell_version(limiter, cell);
+    while (version->is_retired && version->successor != 0 && has_same_records(version, &all[version->successor])) {
+        version = &all[version->successor];
+    }
+    return !version->is_retired && (cell->flags & HR_CELL_STORED) != 0 && cell->reserve == 0;
+}
+
 HR_APART struct hr_version *hr_cell_convert(struct hr_limiter *limiter, struct hr_cell *cell,
                                             const struct hr_context *context)
 {
     hr_assert(hr_cell_version(limiter, cell)->is_retired);
     const int64_t period = cell->state.quota.period;
+    const bool needs_record = !keeps_record(limiter, cell);
     uint16_t number =
         hr_versions_restate(&limiter->versions, cell->version, &cell->state, context, limiter->sweep.pass);
     if (number == 0) {
@@ -66,7 +91,9 @@ HR_APART struct hr_version *hr_cell_convert(struct hr_limiter *limiter, struct h
     if (hr_algorithm_has_calendar(version->rule.algorithm)) {
         hr_outstanding_renumber(limiter, cell, period);
     }
-    hr_cell_note_converted(limiter, cell, version);
+    if (needs_record) {
+        hr_cell_note_converted(limiter, cell, version);
+    }
     hr_cell_follow_scope(limiter, cell, *context);
     hr_cell_note_lowered(cell, old, version, *context);
     hr_cell_check(limiter, cell);
