@@ -290,3 +290,31 @@ uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_usage_cursor *curso
     cursor->next = cell != NULL ? cell->id.hi : 0;
     return count;
 }
+
+static uint64_t hash_of(const struct hr_version *version, const struct hr_limit *limit)
+{
+    const struct hr_rule *rule = &version->rule;
+    const uint64_t words[] = {
+        version->limit_id.lo,
+        version->key_shape.lo,
+        rule->algorithm,
+        hr_algorithm_is_bucket(rule->algorithm) ? 0 : rule->period_ns,
+        rule->starts,
+        rule->ttl_ns,
+        hr_version_calendar(version),
+        version->on_partition,
+        limit->keep_previous,
+        limit->penalty != NULL,
+    };
+    return hr_plain_hash(words, sizeof(words), 0);
+}
+
+uint64_t hr_usage_limits_hash(const struct hr_limiter *limiter)
+{
+    uint64_t sum = 0; /* the order of the limits does not matter */
+    for (uint32_t limit = 0; limit < limiter->versions.limit_count; limit++) {
+        const struct hr_version *version = hr_limiter_version(limiter, limit);
+        sum += version->is_loose ? hash_of(version, &limiter->versions.limits[limit]) : 0;
+    }
+    return sum;
+}

@@ -106,6 +106,10 @@ struct hr_usage_cursor {
 uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_usage_cursor *cursor, struct hr_usage_scan scan,
                        struct hr_now now);
 
+/* A hash of the loose limits in force, without their amounts and rates. A load that leaves it unchanged makes no
+ * counter loose and wakes none, so it needs no scan. */
+uint64_t hr_usage_limits_hash(const struct hr_limiter *limiter);
+
 /* Where a report came from. */
 struct hr_usage_origin {
     uint32_t region;

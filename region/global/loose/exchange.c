@@ -61,6 +61,7 @@ struct hr_loose {
     hr_ns healing_at; /* when a silent region last returned, one was first heard, or a resync was asked for */
     enum phase phase;
     hr_ns reporting_until;
+    uint64_t limits_hash; /* hr_usage_limits_hash at the last load */
     uint64_t message_number;
     uint32_t lazy_round, next_scan;
     struct scan scan;
@@ -492,10 +493,12 @@ void hr_loose_load(struct hr_loose *loose, const struct hr_limit_set *set)
     for (uint32_t i = 0; i < set->limit_count; i++) {
         has_limits |= hr_limit_is_loose(&set->limits[i]);
     }
-    if (has_limits) {
-        loose->is_wanted = true;
+    const uint64_t hash = hr_usage_limits_hash(loose->config.limiters[0]);
+    if (has_limits && hash != loose->limits_hash) {
         want_all_scanned(loose); /* for the counters of limits that have just become loose */
     }
+    loose->is_wanted |= has_limits;
+    loose->limits_hash = hash;
 }
 
 void hr_loose_leave(struct hr_loose *loose)
