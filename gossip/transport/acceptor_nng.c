@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "gossip/transport/frame.h"
 #include "gossip/transport/inbound.h"
 #include "gossip/transport/steady_clock.h"
@@ -18,6 +19,7 @@
 #define TLS_HANDSHAKE '\x16' /* the first byte of a TLS connection; that of a greeting is 0 */
 
 #define REPLY_BYTES (2 * (size_t)HR_FRAME_HEAD_BYTES) /* the greeting, and an acknowledgement */
+#define AHEAD_BYTES 2048U
 
 /* Has one operation pending at all times: it reads the greeting, answers it, and then reads and acknowledges packets.
  */
@@ -30,6 +32,7 @@ struct connection {
     size_t reply_sent;
     struct hr_frame_reader reader;
     struct hr_tls_session *session; /* NULL: cleartext */
+    char ahead[AHEAD_BYTES];        /* in cleartext: what a read has brought beyond the reader's space */
 };
 
 struct hr_acceptor {
@@ -79,15 +82,11 @@ static void acknowledge(struct connection *connection)
     }
 }
 
-/* Reports that so many bytes of next_plaintext were sent or filled. False: the stream is malformed. */
-static bool advance_plaintext(struct connection *connection, size_t bytes)
+/* Reports that so many bytes of the reader's space were filled. False: the stream is malformed. */
+static bool advance_reader(struct connection *connection, size_t bytes)
 {
     struct hr_acceptor *acceptor = connection->acceptor;
     struct hr_span packet;
-    if (is_answering(connection)) {
-        connection->reply_sent += bytes;
-        return true;
-    }
     if (connection->reader.is_greeted) { /* also within a packet, which may take long on a narrow link */
         acknowledge(connection);
     }
@@ -101,16 +100,38 @@ static bool advance_plaintext(struct connection *connection, size_t bytes)
     return is_valid;
 }
 
+/* Reports that so many bytes of next_plaintext were sent or filled. What exceeds it is in `ahead`. False: the stream is
+ * malformed. */
+static bool advance_plaintext(struct connection *connection, size_t bytes)
+{
+    if (is_answering(connection)) {
+        connection->reply_sent += bytes;
+        return true;
+    }
+    const size_t direct = hr_min(bytes, next_plaintext(connection).iov_len);
+    bool is_valid = advance_reader(connection, direct);
+    for (size_t done = 0, part; is_valid && direct + done < bytes; done += part) {
+        char *space = hr_frame_space(&connection->reader, &part);
+        part = hr_min(part, bytes - direct - done);
+        memcpy(space, connection->ahead + done, part);
+        is_valid = advance_reader(connection, part);
+    }
+    return is_valid;
+}
+
+/* Each read involves nng's threads, so a length and its packet come in one: a session has its own buffer for that, and
+ * cleartext goes on into `ahead`. The greeting is read alone, since it decides whether the connection is served. */
 static void start_transfer(struct connection *connection)
 {
-    nng_iov iov;
+    nng_iov iov[2] = {[1] = {connection->ahead, sizeof(connection->ahead)}};
     bool sends = is_answering(connection);
     if (connection->session != NULL) {
-        iov.iov_buf = hr_tls_session_next(connection->session, &iov.iov_len, &sends);
+        iov[0].iov_buf = hr_tls_session_next(connection->session, &iov[0].iov_len, &sends);
     } else {
-        iov = next_plaintext(connection);
+        iov[0] = next_plaintext(connection);
     }
-    (void)nng_aio_set_iov(connection->aio, 1, &iov); /* fails only for more than four buffers */
+    const bool reads_ahead = !sends && connection->session == NULL && connection->reader.is_greeted;
+    (void)nng_aio_set_iov(connection->aio, reads_ahead ? 2 : 1, iov); /* fails only for more than four buffers */
     (sends ? nng_stream_send : nng_stream_recv)(connection->stream, connection->aio);
 }
 

@@ -18,6 +18,7 @@
 
 #include <cmocka.h>
 
+#include "base/hash.h"
 #include "base/minmax.h"
 #include "gossip/message/envelope.h"
 #include "gossip/transport/frame.h"
@@ -36,6 +37,7 @@ struct end {
     pthread_mutex_t lock;
     pthread_cond_t changed;
     uint64_t count, bytes;
+    uint64_t digest; /* of all packets, in their order */
     char last[64];
     bool is_held; /* take shall not return */
 };
@@ -46,6 +48,7 @@ static void take(void *user, struct hr_span packet)
     pthread_mutex_lock(&end->lock);
     end->count++;
     end->bytes += packet.bytes;
+    end->digest = hr_plain_hash(packet.at, packet.bytes, end->digest);
     (void)snprintf(end->last, sizeof(end->last), "%.*s", (int)packet.bytes, packet.at);
     pthread_cond_broadcast(&end->changed);
     while (end->is_held) {
@@ -533,6 +536,89 @@ static void a_part_of_a_packet_is_acknowledged(void **state)
     close_end(&node);
 }
 
+/* Frames as a dialler sends them, and what their receiver is to take. */
+struct frames {
+    char at[32 << 10];
+    size_t bytes;
+    uint64_t count, digest;
+};
+
+static void add_frame(struct frames *frames, size_t bytes)
+{
+    assert_true(frames->bytes + HR_FRAME_HEAD_BYTES + bytes <= sizeof(frames->at));
+    char *packet = frames->at + frames->bytes + HR_FRAME_HEAD_BYTES;
+    packet[-2] = (char)(bytes >> 8);
+    packet[-1] = (char)bytes;
+    for (size_t i = 0; i < bytes; i++) {
+        packet[i] = (char)((frames->count + i) % 251);
+    }
+    frames->bytes += HR_FRAME_HEAD_BYTES + bytes;
+    frames->count++;
+    frames->digest = hr_plain_hash(packet, bytes, frames->digest);
+}
+
+static void several_frames_in_one_read_all_arrive_also_when_an_acknowledgement_is_due(void **state)
+{
+    (void)state;
+    static const size_t sizes[] = {1, 2, 300, 2031, 2040, 2048, 2049, 7, 9000, 8, 1};
+    struct frames frames = {.bytes = 0};
+    for (size_t i = 0; i < COUNT(sizes); i++) {
+        add_frame(&frames, sizes[i]);
+    }
+    struct end node;
+    open_plain(&node);
+    struct pollfd peer = {.fd = open_silent(&node, true), .events = POLLIN};
+    assert_int_equal(poll(&peer, 1, HR_FRAME_ACK_MS + 50), 0);
+    assert_int_equal(send(peer.fd, frames.at, frames.bytes, 0), frames.bytes);
+    assert_true(await(&node, frames.count, ARRIVAL_S));
+    assert_int_equal(node.digest, frames.digest);
+    assert_int_equal(poll(&peer, 1, ARRIVAL_S * 1000), 1);
+    (void)close(peer.fd);
+    close_end(&node);
+}
+
+/* The first write has a whole frame and a part of the next. When that frame is taken, the part has been read too. */
+static void a_frame_may_be_split_across_reads_at_any_byte(void **state)
+{
+    (void)state;
+    const size_t frame_bytes = HR_FRAME_HEAD_BYTES + 5;
+    struct frames frames = {.bytes = 0};
+    struct end node;
+    open_plain(&node);
+    int fd = open_silent(&node, true);
+    assert_int_equal(setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)), 0);
+    for (size_t part = 1; part < frame_bytes; part++) {
+        const char *first = frames.at + frames.bytes;
+        add_frame(&frames, frame_bytes - HR_FRAME_HEAD_BYTES);
+        add_frame(&frames, frame_bytes - HR_FRAME_HEAD_BYTES);
+        assert_int_equal(send(fd, first, frame_bytes + part, 0), frame_bytes + part);
+        assert_true(await(&node, frames.count - 1, ARRIVAL_S));
+        assert_int_equal(send(fd, first + frame_bytes + part, frame_bytes - part, 0), frame_bytes - part);
+        assert_true(await(&node, frames.count, ARRIVAL_S));
+        assert_int_equal(node.digest, frames.digest);
+    }
+    (void)close(fd);
+    close_end(&node);
+}
+
+static void nothing_is_taken_from_behind_a_length_that_is_too_long(void **state)
+{
+    (void)state;
+    struct frames frames = {.bytes = 0};
+    struct end node;
+    add_frame(&frames, 1);
+    frames.at[frames.bytes] = 1;
+    frames.bytes += HR_FRAME_HEAD_BYTES;
+    add_frame(&frames, 1);
+    open_plain(&node);
+    struct pollfd peer = {.fd = open_silent(&node, true), .events = POLLRDHUP};
+    assert_int_equal(send(peer.fd, frames.at, frames.bytes, 0), frames.bytes);
+    assert_int_equal(poll(&peer, 1, ARRIVAL_S * 1000), 1);
+    assert_int_equal(hr_gossip_counts(node.gossip).received, 1);
+    (void)close(peer.fd);
+    close_end(&node);
+}
+
 /* TLS, with certificates made here. */
 
 struct identities {
@@ -836,6 +922,9 @@ int main(void)
         cmocka_unit_test(both_ends_have_keepalive_and_no_delay),
         cmocka_unit_test(a_packet_that_is_too_long_closes_its_connection),
         cmocka_unit_test(a_part_of_a_packet_is_acknowledged),
+        cmocka_unit_test(several_frames_in_one_read_all_arrive_also_when_an_acknowledgement_is_due),
+        cmocka_unit_test(a_frame_may_be_split_across_reads_at_any_byte),
+        cmocka_unit_test(nothing_is_taken_from_behind_a_length_that_is_too_long),
         cmocka_unit_test(a_port_that_accepts_both_still_checks_certificates),
         cmocka_unit_test(over_tls_only_nodes_under_the_same_ca_meet),
         cmocka_unit_test(a_refused_handshake_is_repeated_less_and_less_often),
