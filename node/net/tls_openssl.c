@@ -365,13 +365,17 @@ size_t hr_tls_decrypt(struct hr_tls *tls, struct hr_span *ciphertext, char *plai
     if (tls->state > HR_TLS_OPEN) {
         return 0;
     }
-    ERR_clear_error();
+    if (ERR_peek_error() != 0) { /* clearing is slow even if there is nothing to clear */
+        ERR_clear_error();
+    }
     tls->input = ciphertext;
-    while (total < room && SSL_read_ex(tls->ssl, plaintext + total, room - total, &bytes) == 1) {
+    bool is_done = room == 0; /* a read that finds nothing would still allocate a record's buffer */
+    while (!is_done && SSL_read_ex(tls->ssl, plaintext + total, room - total, &bytes) == 1) {
         total += bytes;
+        is_done = total == room || (ciphertext->bytes == 0 && SSL_has_pending(tls->ssl) == 0);
     }
     tls->input = NULL;
-    int error = total == room ? SSL_ERROR_WANT_READ : SSL_get_error(tls->ssl, 0);
+    int error = is_done ? SSL_ERROR_WANT_READ : SSL_get_error(tls->ssl, 0);
     if (error == SSL_ERROR_ZERO_RETURN) {
         tls->state = HR_TLS_CLOSED;
     } else if (error != SSL_ERROR_WANT_READ) {
