@@ -191,12 +191,36 @@ static void move_on(struct headroom *client)
     client->home_at_ms = hrc_now_ms() + AWAY_MS;
 }
 
+static void swap_with_direct_connection(struct headroom *client)
+{
+    struct hrc_connection *direct = &client->owners.all[hrc_nodes_index(&client->nodes)].connection;
+    const struct hrc_connection current = client->connection;
+    client->connection = *direct;
+    *direct = current;
+}
+
+/* For a node that still answers. Its connection stays for direct requests, and that of the next node is taken over.
+ * Otherwise each step would cost a TLS handshake, in all clients at once, while the region is in trouble. */
+static void move_on_connected(struct headroom *client)
+{
+    swap_with_direct_connection(client);
+    hrc_connection_close(&client->connection); /* no reset: it may be a parent process's */
+    move_on(client);
+    swap_with_direct_connection(client);
+}
+
 /* Not while a node is known to be silent: it may be the next one, and the cause of the degraded answer. */
 void hrc_leave_degraded(struct headroom *client)
 {
     const int64_t now_ms = hrc_now_ms();
-    if (now_ms >= client->stays_until_ms && now_ms >= client->silent_until_ms && hrc_nodes_stops(&client->nodes) > 1) {
-        client->stays_until_ms = now_ms + DEGRADED_STAY_MS;
+    const unsigned stops = hrc_nodes_stops(&client->nodes);
+    if (now_ms < client->stays_until_ms || now_ms < client->silent_until_ms || stops <= 1) {
+        return;
+    }
+    client->stays_until_ms = now_ms + DEGRADED_STAY_MS;
+    if (client->owners.count == stops) { /* there is a direct connection for each address */
+        move_on_connected(client);
+    } else {
         move_on(client);
     }
 }

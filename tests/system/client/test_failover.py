@@ -75,6 +75,15 @@ class Failover(app.Case):
         for _ in range(3):
             self.assert_has(call("check"), allowed=1, node=good.address)
 
+    def test_degraded_answers_cause_no_new_connections(self):
+        login = {"name": "app", "role": "check"}
+        nodes = [self.node({"auth": login, "check": {"allowed": True, "degraded": True}}) for _ in range(3)]
+        call = self.client(*(node.address for node in nodes), order=0, token="secret")
+        for _ in range(9):
+            self.assert_has(call("check"), failure=app.OK, allowed=1)
+            time.sleep(0.11)  # the client moves on at most once in 100 ms
+        self.assertEqual([[method for method, _ in node.asked] for node in nodes], [["auth"] + ["check"] * 3] * 3)
+
     def test_a_retry_has_the_same_id_and_the_next_call_another(self):
         for method in "check", "charge", "refund":
             with self.subTest(method=method):
