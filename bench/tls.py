@@ -4,7 +4,7 @@
 
 Each cluster runs alone. It is measured as soon as its nodes know each other, and again once they have stopped opening
 connections. All regions get the same load. The latency is that of the last region to get it, so the handshakes of the
-load generators are over by then. The exit status is 1 if a check failed.
+load generators are over by then. The exit status is 1 if a check failed, or if the machine could not carry the load.
 BUILD needs the targets headroomd, headroom and headroom-chaos."""
 import argparse
 import contextlib
@@ -34,6 +34,7 @@ limits:
   - {name: per-org, key: [org], algorithm: quota, quota: 1G/month, scope: global, cap: loose}
 """
 RATE, SMOKE_RATE = 1_000, 50  # checks a second in each region
+CARRIED_PART_MIN = 0.98
 CLEARTEXT, TLS = "cleartext", "TLS"
 OMITTED = {CLEARTEXT: far.cluster.ALL_SECURITY, TLS: ()}
 NEW, SETTLED = "just started", "settled"
@@ -52,6 +53,7 @@ class Turn:
     connections: int  # that gossip has opened meanwhile; with TLS, each is a handshake
     degraded: int
     errors: int
+    is_saturated: bool  # then the figures say more about the machine than about TLS
 
 
 def gossip_connections(world: Any) -> set[tuple[str, str]]:
@@ -90,7 +92,7 @@ def take_turn(world: Any, requests: list[pathlib.Path], rate: int, seconds: int)
     degraded, errors = (sum(one[what] for one in seen) for what in ("degraded", "errors"))
     p50, p99, p99_9 = (seen[-1]["latency_us"][quantile] / 1000 for quantile in ("p50", "p99", "p99_9"))
     return Turn(cpu_ns / checks / 1000, woken_a_second / checks, p50, p99, p99_9,
-                len(gossip_connections(world) - connections), degraded, errors)
+                len(gossip_connections(world) - connections), degraded, errors, checks < CARRIED_PART_MIN * rate * len(seen))
 
 
 def await_connections(world: Any) -> None:
@@ -156,7 +158,10 @@ def main() -> None:
                     await_connections(world)
                 turns[SETTLED, kind] = take_turn(world, requests, rate, seconds)
     print(f"{machine}\n\n{table(turns)}")
-    sys.exit("a check failed" if any(turn.errors for turn in turns.values()) else 0)
+    if any(turn.errors for turn in turns.values()):
+        sys.exit("a check failed")
+    if not options.smoke and any(turn.is_saturated for turn in turns.values()):
+        sys.exit("the machine could not carry the load, so these figures do not count")
 
 
 if __name__ == "__main__":
