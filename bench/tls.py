@@ -92,7 +92,8 @@ def take_turn(world: Any, requests: list[pathlib.Path], rate: int, seconds: int)
     degraded, errors = (sum(one[what] for one in seen) for what in ("degraded", "errors"))
     p50, p99, p99_9 = (seen[-1]["latency_us"][quantile] / 1000 for quantile in ("p50", "p99", "p99_9"))
     return Turn(cpu_ns / checks / 1000, woken_a_second / checks, p50, p99, p99_9,
-                len(gossip_connections(world) - connections), degraded, errors, checks < CARRIED_PART_MIN * rate * len(seen))
+                len(gossip_connections(world) - connections), degraded, errors,
+                checks < CARRIED_PART_MIN * rate * len(seen))
 
 
 def await_connections(world: Any) -> None:
