@@ -134,6 +134,39 @@ static bool find_streams(struct codec *codec, struct hr_span request)
     return codec->window_bytes <= WINDOW_FIRST; /* a stream's own window is not kept count of */
 }
 
+#define GRPC_PREFIX_BYTES 5U
+enum { TAG_RESPONSES = 1 << 3 | 2, TAG_STATUS = 1 << 3, TAG_LIMIT = 2 << 3 }; /* field number and wire type */
+
+/* Of a GetRateLimitsResp. Fields come in the order of their numbers, and those that are zero are left out. So the first
+ * response begins with its status if it is over the limit, with its limit if it is under, and else is an error. */
+static enum codec_outcome gubernator_outcome(struct hr_span data)
+{
+    const unsigned char *bytes = (const unsigned char *)data.at;
+    size_t at = GRPC_PREFIX_BYTES;
+    if (at >= data.bytes || bytes[at] != TAG_RESPONSES) {
+        return CODEC_FAILED;
+    }
+    do { /* its length, a varint */
+        at++;
+    } while (at < data.bytes && bytes[at] >= 0x80);
+    if (++at >= data.bytes) {
+        return CODEC_FAILED;
+    }
+    return bytes[at] == TAG_STATUS ? CODEC_DENIED : bytes[at] == TAG_LIMIT ? CODEC_ADMITTED : CODEC_FAILED;
+}
+
+static enum codec_outcome grpc_outcome(struct hr_span answer)
+{
+    struct frame frame;
+    for (size_t at = 0; frame_read((struct hr_span){answer.at + at, answer.bytes - at}, &frame);
+         at += FRAME_HEAD_BYTES + frame.bytes) {
+        if (frame.kind == FRAME_DATA) {
+            return gubernator_outcome((struct hr_span){frame.payload, frame.bytes});
+        }
+    }
+    return CODEC_FAILED;
+}
+
 /* --- RESP --- */
 
 /* The line that begins at `at`, without its end. False: it has not ended. */
@@ -316,8 +349,9 @@ enum codec_outcome codec_outcome(const struct codec *codec, struct hr_span answe
         return resp_outcome(answer);
     case CODEC_HTTP:
         return http_outcome(answer);
-    case CODEC_FIXED:
     case CODEC_GRPC:
+        return grpc_outcome(answer);
+    case CODEC_FIXED:
         break;
     }
     return CODEC_FAILED;

@@ -81,7 +81,8 @@ enum codec_outcome {
 };
 
 /* What the bytes of one answer to a check say. In RESP, a script's first result is 1 if it admits. In HTTP, a decision
- * has a RateLimit header, and does not say whether it is degraded. The other codecs always give CODEC_FAILED. */
+ * has a RateLimit header, and does not say whether it is degraded. In gRPC, the bytes are all frames of
+ * Gubernator's answer for one limit. CODEC_FIXED always gives CODEC_FAILED. */
 enum codec_outcome codec_outcome(const struct codec *codec, struct hr_span answer);
 
 #endif

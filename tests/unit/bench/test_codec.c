@@ -221,6 +221,7 @@ static void what_is_no_request_or_no_answer_is_refused(void **state)
 
 #define ALLOWED "\247allowed"
 #define DEGRADED "\250degraded"
+#define GRPC_HEAD "\0\0\1\1\4\0\0\0\1h"
 
 static void a_refusal_is_told_from_a_decision_and_from_an_outage(void **state)
 {
@@ -243,6 +244,11 @@ static void a_refusal_is_told_from_a_decision_and_from_an_outage(void **state)
         {ROW("HTTP/1.1 429 No\r\nRateLimit: a\r\n\r\n"), CODEC_HTTP, CODEC_DENIED},
         {ROW("HTTP/1.1 429 No\r\nRetry-After: 1\r\n\r\n"), CODEC_HTTP, CODEC_REFUSED},
         {ROW("HTTP/1.1 200 OK\r\n\r\n"), CODEC_HTTP, CODEC_FAILED}, /* the gateway has failed open */
+        {ROW(GRPC_HEAD "\0\0\x9\0\0\0\0\0\1\0\0\0\0\4\xa\2\x10\x64"), CODEC_GRPC, CODEC_ADMITTED},
+        {ROW(GRPC_HEAD "\0\0\xb\0\0\0\0\0\1\0\0\0\0\6\xa\4\x8\1\x10\x64"), CODEC_GRPC, CODEC_DENIED},
+        {ROW(GRPC_HEAD "\0\0\xa\0\0\0\0\0\1\0\0\0\0\5\xa\3\x2a\1x"), CODEC_GRPC, CODEC_FAILED}, /* an error */
+        {ROW(GRPC_HEAD "\0\0\7\0\0\0\0\0\1\0\0\0\0\2\xa\0"), CODEC_GRPC, CODEC_FAILED},
+        {ROW(GRPC_HEAD), CODEC_GRPC, CODEC_FAILED},
     };
     (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
