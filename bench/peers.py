@@ -130,6 +130,10 @@ def start_throttlecrab(keys):
 
 # --- Gubernator: protocol buffers in gRPC in HTTP/2 ---
 
+GET_RATE_LIMITS = b"/pb.gubernator.V1/GetRateLimits"
+GUBERNATOR_QUIET = {"GUBER_LOG_LEVEL": "error", "OTEL_TRACES_EXPORTER": "none"}  # by default it exports traces
+
+
 def varint(number):
     more = number >> 7
     return bytes([number & 127 | 128]) + varint(more) if more else bytes([number])
@@ -158,7 +162,7 @@ def rpc(path, message):
 
 def get_rate_limits(count):
     limit = (field(1, b"day") + field(2, KEY) + field(3, 1) + field(4, 1000) + field(5, 86_400_000))
-    return rpc(b"/pb.gubernator.V1/GetRateLimits", field(1, limit) * count)
+    return rpc(GET_RATE_LIMITS, field(1, limit) * count)
 
 
 HELLO = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"\0\0\0\4\0\0\0\0\0"  # and settings, none of them
@@ -174,7 +178,7 @@ def start_gubernator(keys):
     environment = {"GUBER_GRPC_ADDRESS": f"127.0.0.1:{port}", "GUBER_HTTP_ADDRESS": f"127.0.0.1:{http}",
                    "GUBER_ADVERTISE_ADDRESS": f"127.0.0.1:{port}", "GUBER_CACHE_SIZE": str(2 * keys),
                    "GUBER_MEMBERLIST_ADDRESS": gossip, "GUBER_MEMBERLIST_BIND_ADDRESS": gossip,
-                   "GUBER_MEMBERLIST_KNOWN_NODES": gossip, "GUBER_LOG_LEVEL": "error"}
+                   "GUBER_MEMBERLIST_KNOWN_NODES": gossip, **GUBERNATOR_QUIET}
     return Server("gubernator", port, [tool("gubernator")], is_rate_limit, environment)
 
 
