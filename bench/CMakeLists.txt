@@ -29,8 +29,8 @@ target_link_libraries(load PRIVATE bench_codec hr_command)
 set_target_properties(load PROPERTIES HEADROOM_LTO ON)
 
 # The same for callers that send one request at a time, to nodes through libheadroom.
-add_executable(callers callers.c)
-target_link_libraries(callers PRIVATE bench_codec hr_libheadroom hr_node_text)
+add_executable(callers callers.c connection_openssl.c)
+target_link_libraries(callers PRIVATE bench_codec hr_libheadroom hr_node_text ssl crypto)
 
 # Instructions of a check, and of a counter that is saved, kept as figures: bench/count.sh.
 add_executable(count_uv count_uv.c)

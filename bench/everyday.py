@@ -186,6 +186,7 @@ class Callers:
         if callers.returncode != 0:
             raise RuntimeError(f"the callers ended with status {callers.returncode}")
         seen = json.loads(line)
+        del seen["admitted"]
         return Turn((seen.pop("answers") - seen["errors"]) * 1e9 / seen.pop("ns"), cpu, **seen)
 
 
