@@ -1,11 +1,12 @@
 """An everyday policy in a region, beside the same three limits in a Redis script: the servers' CPU time for a check.
 
-    python3 bench/everyday.py BUILD [--rounds N] [--seconds S] [--only NAME]... [--scaling]
+    python3 bench/everyday.py BUILD [--rounds N] [--seconds S] [--only NAME]...
+    python3 bench/everyday.py BUILD [--rounds N] [--seconds S] --scaling [--node-rate N] [--publish]
 
 Prints the tables of docs/reference/benchmarks.md in about twelve minutes, and each turn on standard error. --scaling
-prints another table instead, in two minutes: the cost of the busiest node, in regions of several sizes.
+prints another table instead, in two minutes: regions of several sizes, with the same load for each node.
 The exit status is 1 if a turn failed or had errors. docs/internals/measuring.md has the method. BUILD needs the targets
-headroomd, headroom, callers and load."""
+headroomd, headroom, callers and, without --scaling, load."""
 import argparse
 import contextlib
 import dataclasses
@@ -29,7 +30,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 BENCH = pathlib.Path(__file__).resolve().parent
-lab = importlib.import_module("lab")
+lab, page = map(importlib.import_module, ("lab", "page"))
 sys.path.insert(0, str(BENCH.parent / "tests" / "system" / "region"))
 cluster = importlib.import_module("cluster")  # the tests', which a type checker would take for bench/cluster.py
 sys.path.append(str(BENCH.parent / "tests" / "interop"))
@@ -42,6 +43,9 @@ RATES = {SLOW: 2_000, FAST: 10_000, SATURATED: 0}
 WARM_UP_S = {SLOW: 4, FAST: 4, SATURATED: 3, PIPELINED: 3}
 REDIS_WARM_UP_S = 3
 SETTLE_S = 5  # new nodes even out their partitions
+NODE_RATE = 1_000  # with --scaling; two cores carry it for nine nodes and their callers
+KEPT_UP = 0.95  # of an offered rate
+REWARM_S = 1  # between two turns of the same load
 MARGIN_S = 0.2  # the last sample is taken before the load ends
 LIMITS = """\
 limits:
@@ -91,7 +95,8 @@ VARIANTS = (
     Variant("forward auth, three nodes", 3, is_forward_auth=True),
     Variant("forward auth, single owner", 3, is_single_owner=True, is_forward_auth=True),
 )
-SIZES = tuple(Variant(str(nodes), nodes) for nodes in (1, 3, 6, 9))
+SIZES = (*(Variant(str(nodes), nodes) for nodes in (3, 6, 9)),
+         *(Variant(f"{nodes}, `shard_by`", nodes, tenant=SHARDED) for nodes in (3, 9)))
 ON_REQUEST = (
     Variant("three nodes, loose global limits", 3, scope=LOOSE),
     Variant("three nodes, shared cap exhausted", 3, for_all="10k/s"),
@@ -108,12 +113,14 @@ class Turn:
     errors: int = 0
     p50_ns: int = 0
     p99_ns: int = 0
+    holds: float = 0  # two-phase commits for a check
 
     def cost_us(self) -> float:
         return sum(self.cpu_ns_per_second) / self.per_second / 1000
 
-    def busiest_us(self) -> float:
-        return max(self.cpu_ns_per_second) / self.per_second / 1000
+    def busiest_percent(self) -> float:
+        """Of one core."""
+        return max(self.cpu_ns_per_second) / 1e7
 
 
 Results = dict[str, dict[str, list[Turn]]]  # by load and subject
@@ -141,8 +148,8 @@ def degraded_at(nodes: Iterable[Any]) -> int:
     """By the metrics, since an answer of forward auth does not say it."""
     opener, count = urllib.request.build_opener(urllib.request.ProxyHandler({})), 0
     for node in nodes:
-        with opener.open(f"http://{node.host}:{node.http_port}/metrics", timeout=cluster.ANSWER_S_MAX) as page:
-            count += int(re.findall(rb"\nheadroom_degraded_decisions_total\S* (\d+)", page.read())[0])
+        with opener.open(f"http://{node.host}:{node.http_port}/metrics", timeout=cluster.ANSWER_S_MAX) as metrics:
+            count += int(re.findall(rb"\nheadroom_degraded_decisions_total\S* (\d+)", metrics.read())[0])
     return count
 
 
@@ -166,20 +173,27 @@ def library_request(attributes: dict[str, str]) -> tuple[int, bytes]:
     return 0, "".join(f"{name}\0{value}\0" for name, value in attributes.items()).encode()
 
 
+def write_calls(path: pathlib.Path, requests: Iterable[tuple[int, bytes]]) -> None:
+    """For bench/callers.c. Each request has the number of its server."""
+    path.write_bytes(b"".join(struct.pack("<HH", server, len(text)) + text for server, text in requests))
+
+
 class Callers:
-    """bench/callers.c with its requests, each of which has the number of its server."""
+    """bench/callers.c with its requests."""
 
     def __init__(self, build: pathlib.Path, protocol: str, path: pathlib.Path,
                  requests: Iterable[tuple[int, bytes]]) -> None:
         self.program, self.protocol, self.path = build / "bench" / "callers", protocol, path
-        path.write_bytes(b"".join(struct.pack("<HH", server, len(text)) + text for server, text in requests))
+        write_calls(path, requests)
 
-    def run(self, addresses: list[str], pids: list[int], rate: int, warm_up_s: int, seconds: int) -> Turn:
+    def run(self, addresses: list[str], pids: list[int], rate: int, warm_up_s: int, seconds: int,
+            once_warm: Callable[[], None] = lambda: None) -> Turn:
         argv = [self.program, self.protocol, ",".join(addresses), self.path, CONNECTIONS, rate, warm_up_s * 1000,
                 seconds * 1000]
         with subprocess.Popen([*map(str, argv)], stdout=subprocess.PIPE) as callers:
             assert callers.stdout is not None
             callers.stdout.readline()
+            once_warm()
             meter = cpu_meter(pids)
             line = callers.stdout.readline()
             cpu = meter()
@@ -250,6 +264,19 @@ class Region:
             raise RuntimeError("a limit does not apply to the requests")
         return dataclasses.replace(turn, degraded=degraded_at(self.nodes) - degraded) if is_http else turn
 
+    def holds_and_checks(self) -> tuple[int, int]:
+        statuses = [node.ask("status") for node in self.nodes]
+        rows = [row for status in statuses for row in status["by_limit"] if row["name"] == "for-all"]
+        return (sum(status["cluster"]["requests_led"] for status in statuses),
+                sum(row["admitted"] + row["denied"] for row in rows))
+
+    def take_scaling_turn(self, node_rate: int, warm_up_s: int, seconds: int) -> Turn:
+        counts = []
+        turn = self.callers.run([*map(self.address, self.nodes)], self.pids(), node_rate * len(self.nodes), warm_up_s,
+                                seconds, lambda: counts.append(self.holds_and_checks()))
+        holds, checks = (now - before for now, before in zip(self.holds_and_checks(), counts[0]))
+        return dataclasses.replace(turn, holds=holds / checks)
+
     def run(self, seconds: int) -> Turn:
         """Pipelined."""
         owners = self.owners()
@@ -290,6 +317,14 @@ def script_call(key: str, org: str, tag: str = "") -> bytes:
                    10**7)
 
 
+def redis_program() -> tuple[str, dict[str, str] | None]:
+    """The installed redis-server, or else Debian's with the environment that it needs."""
+    if program := shutil.which("redis-server"):
+        return program, None
+    root = programs.debian("redis", ["redis-server", "redis-tools"])
+    return str(root / "usr/bin/redis-server"), programs.environment(root)
+
+
 class Redis:
     """A script's keys must be in one slot. So in the cluster a key is kept with its organisation, and each primary has
     its own bucket for all: a check stays one call, which is to Redis' advantage."""
@@ -309,10 +344,7 @@ class Redis:
         self.callers = Callers(build, "resp", self.folder / "calls", calls)
 
     def start(self, *options: object) -> Any:
-        program, environment, port = shutil.which("redis-server"), None, lab.free_port()
-        if program is None:
-            root = programs.debian("redis", ["redis-server", "redis-tools"])
-            program, environment = root / "usr/bin/redis-server", programs.environment(root)
+        (program, environment), port = redis_program(), lab.free_port()
         argv = [program, "--bind", "127.0.0.1", "--port", port, "--save", "",
                 "--dir", tempfile.mkdtemp(dir=self.folder), *options]
         server = lab.Server(self.name, port, argv,
@@ -372,12 +404,12 @@ def load_table(load: str, subjects: dict[str, list[Turn]]) -> str:
 
 
 def scaling_table(sizes: dict[str, list[Turn]]) -> str:
-    rows = [(nodes, lab.spread([turn.busiest_us() for turn in turns], ".1f"),
+    rows = [(name, f"{statistics.median(turn.per_second for turn in turns):,.0f}",
              lab.spread([turn.cost_us() for turn in turns], ".1f"),
-             f"{statistics.median(turn.per_second for turn in turns):,.0f}",
-             f"{sum(turn.degraded for turn in turns):,}")
-            for nodes, turns in sizes.items()]
-    heads = ("nodes", "busiest node, µs (range)", "all nodes, µs (range)", "checks/s", "degraded")
+             lab.spread([turn.busiest_percent() for turn in turns], ".1f"),
+             f"{statistics.median(turn.holds for turn in turns):.2f}", f"{sum(turn.degraded for turn in turns):,}")
+            for name, turns in sizes.items()]
+    heads = ("nodes", "checks/s", "CPU, µs (range)", "busiest node, % of a core (range)", "holds a check", "degraded")
     return str(lab.table(heads, rows))
 
 
@@ -416,16 +448,25 @@ def measure(options: argparse.Namespace, requests: pathlib.Path, stack: contextl
 def measure_scaling(options: argparse.Namespace, requests: pathlib.Path, _: contextlib.ExitStack) -> bool:
     """One region at a time, since even idle nodes would take a part of the two cores."""
     machine = lab.machine()
-    results: Results = {FAST: {}}
-    rounds = []
+    sizes: dict[str, list[Turn]] = {}
     for variant in SIZES:
         with region_of(variant, options.build, requests) as region:
-            region.loads = [FAST]
             os.sync()
-            time.sleep(SETTLE_S)
-            rounds += [take_turns([region], options.seconds, results) for _round in range(options.rounds)]
-    print(f"{machine}\n", scaling_table(results[FAST]), sep="\n", flush=True)
-    return all(rounds)
+            region.nodes[0].cluster.await_rest()
+            warm_ups = [WARM_UP_S[FAST]] + [REWARM_S] * (options.rounds - 1)
+            turns = [region.take_scaling_turn(options.node_rate, warm_up_s, options.seconds) for warm_up_s in warm_ups]
+            lab.note(f"nodes: {variant.name}: {cost_us(turns)} µs, {sum(turn.errors for turn in turns)} errors")
+            sizes[variant.name] = turns
+    print(f"{machine}\n", scaling_table(sizes), sep="\n", flush=True)
+    is_clean = not any(turn.errors for turns in sizes.values() for turn in turns)
+    for variant in SIZES:
+        rate = statistics.median(turn.per_second for turn in sizes[variant.name])
+        if rate < KEPT_UP * options.node_rate * variant.nodes:
+            print(f"FAILED: {variant.name}: the machine did not carry the load", flush=True)
+            is_clean = False
+    if is_clean and options.publish:
+        page.publish("### How a region scales", scaling_table(sizes))
+    return is_clean
 
 
 def main() -> None:
@@ -436,8 +477,12 @@ def main() -> None:
     parser.add_argument("--only", action="append",
                         choices=[PLAIN, REPLICATED, CLUSTER, *(variant.name for variant in VARIANTS + ON_REQUEST)])
     parser.add_argument("--scaling", action="store_true")
+    parser.add_argument("--node-rate", type=int, default=NODE_RATE, help="checks a second for each node in --scaling")
+    parser.add_argument("--publish", action="store_true", help="write the table of --scaling into the manual")
     options = parser.parse_args()
-    for program in ("headroomd", "headroom", "bench/callers", "bench/load"):
+    if options.publish and not (options.scaling and options.node_rate == NODE_RATE):
+        parser.error("--publish needs --scaling at the default rate")
+    for program in ("headroomd", "headroom", "bench/callers", *([] if options.scaling else ["bench/load"])):
         if not (options.build / program).exists():
             parser.error(f"{options.build / program} is not built")
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
