@@ -25,6 +25,12 @@ def free_port():
         return probe.getsockname()[1]
 
 
+def memory_bytes(pid):
+    """What a process has for itself: the mapped pages of a store are the kernel's to take back."""
+    status = dict(line.split(":", 1) for line in pathlib.Path(f"/proc/{pid}/status").read_text().splitlines())
+    return sum(int(status[name].split()[0]) for name in ("RssAnon", "RssShmem")) * 1024
+
+
 class Server:
     """A program on its processor, on a port of loopback. ready(ask) says whether it answers as it should."""
 
@@ -62,10 +68,7 @@ class Server:
         return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks)
 
     def memory_bytes(self):
-        """What it has for itself: the mapped pages of a store are the kernel's to take back."""
-        status = dict(line.split(":", 1) for line in
-                      pathlib.Path(f"/proc/{self.process.pid}/status").read_text().splitlines())
-        return sum(int(status[name].split()[0]) for name in ("RssAnon", "RssShmem")) * 1024
+        return memory_bytes(self.process.pid)
 
     @contextlib.contextmanager
     def turn(self):

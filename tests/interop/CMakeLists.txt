@@ -8,6 +8,8 @@ headroom_test(interop/flood_benchmark "${PROJECT_SOURCE_DIR}/bench/flood.py" "${
               LABELS interop)
 headroom_test(interop/refusals_benchmark "${PROJECT_SOURCE_DIR}/bench/refusals.py" "${PROJECT_BINARY_DIR}" --smoke
               LABELS interop)
+headroom_test(interop/main_use_benchmark "${PROJECT_SOURCE_DIR}/bench/main_use.py" "${PROJECT_BINARY_DIR}" --smoke
+              LABELS interop)
 
 # Real gateways and third-party clients at the front doors. These cases of Caddy wait for no timeout.
 string(JOIN , caddy Caddy.test_limit Caddy.test_evasion Caddy.test_headers Caddy.test_odd_requests_are_refused
