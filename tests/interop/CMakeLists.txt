@@ -13,6 +13,8 @@ headroom_test(interop/wakeups_benchmark "${PROJECT_SOURCE_DIR}/bench/wakeups.py"
 headroom_test(interop/loose_reload_benchmark "${PROJECT_SOURCE_DIR}/bench/loose_reload.py" "${PROJECT_BINARY_DIR}"
               --smoke LABELS interop)
 headroom_test(interop/tls_benchmark "${PROJECT_SOURCE_DIR}/bench/tls.py" "${PROJECT_BINARY_DIR}" --smoke LABELS interop)
+headroom_test(interop/main_use_benchmark "${PROJECT_SOURCE_DIR}/bench/main_use.py" "${PROJECT_BINARY_DIR}" --smoke
+              LABELS interop)
 
 # Real gateways and third-party clients at the front doors. These cases of Caddy wait for no timeout.
 string(JOIN , caddy Caddy.test_limit Caddy.test_evasion Caddy.test_headers Caddy.test_odd_requests_are_refused
