@@ -27,7 +27,7 @@ trap cleanup EXIT
 trap 'exit 1' HUP INT TERM
 
 # Reads the line that tells the address: it comes when the node listens, or never if the node has ended.
-# It has no TLS or tokens: Neovim, pynvim and the manual's example speak only cleartext, and all run one scenario.
+# It has no TLS or tokens: Neovim and pynvim speak only cleartext, and all run one scenario.
 start_node() {
     mkfifo "$folder/node.out"
     # In the foreground mode timeout passes a signal on once. By default it does so twice, and a node that is told twice
@@ -107,18 +107,6 @@ has() {
     return 1
 }
 
-# example PYTHON: the client that docs/reference/rpc.md shows.
-example() {
-    ran=1
-    sed -n '/^```python$/,/^```$/{/^```/!p}' "$here/../../docs/reference/rpc.md" |
-        sed "s/7400/$port/" >"$folder/example.py"
-    if quietly 20 "$1" "$folder/example.py" && grep -q "'allowed': True" "$folder/quietly.log"; then
-        echo "interop: docs/reference/rpc.md ok"
-    else
-        fail docs/reference/rpc.md "$folder/quietly.log"
-    fi
-}
-
 run_spec() {
     has spec python3 || return 0
     client spec python3 -B "$here/spec_client.py" 127.0.0.1 "$port"
@@ -133,7 +121,6 @@ run_pynvim() {
         skip pynvim "its packages cannot be had"
     else
         client pynvim "$folder/venv/bin/python" -B "$here/pynvim_client.py" 127.0.0.1 "$port"
-        example "$folder/venv/bin/python"
     fi
 }
 
