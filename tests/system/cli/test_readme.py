@@ -6,6 +6,7 @@ import re
 import shlex
 import shutil
 import subprocess
+import sys
 import time
 
 import cli
@@ -17,6 +18,7 @@ ADDRESS = r"127\.0\.\d\.1:\d+"
 VARYING = (ADDRESS + r"(?: \d+$)?|\S*headroom-dev-\w+|\b[\d.]+(?:ms|[smhd])(?: \d+[smh])?\b|(?<=;t=)\d+"
            r"|(?<=Retry-After: )\d+|(?<=answered by us-)\d")
 WAIT_S = 60
+REHEARSE = "headroom-chaos rehearse"
 
 
 def steps(page):
@@ -40,7 +42,7 @@ def matches(printed, shown):
     return re.fullmatch(pattern, "".join(masked(line) + "\n" for line in printed))
 
 
-class Pages(cli.Case):
+class Case(cli.Case):
     """Runs in a copy of what the pages use of the source tree, after a build."""
 
     def setUp(self):
@@ -82,6 +84,9 @@ class Pages(cli.Case):
         """A command that only reads is repeated until the other region's report has arrived."""
         end = time.monotonic() + (WAIT_S if re.match(r"headroom (peek|usage) ", command) else 0)
         command = re.sub(ADDRESS, lambda address: self.addresses[address[0]], command)
+        command = re.sub(r'(?<="127\.0\.0\.1", )\d+',  # an address in a script
+                         lambda port: self.addresses[f"127.0.0.1:{port[0]}"].partition(":")[2], command)
+        command = re.sub(r"^python3 ", f"{shlex.quote(sys.executable)} ", command)  # the one that has msgpack
         while True:
             printed = subprocess.run(["sh", "-c", self.setup + command], cwd=self.folder, text=True,
                                      env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
@@ -92,8 +97,10 @@ class Pages(cli.Case):
             time.sleep(0.05)
 
     def follow(self, page):
-        """Runs a page from top to bottom, and returns the number of its steps."""
+        """Runs a page from top to bottom, but for a rehearsal, and returns the number of its steps."""
         for command, shown in steps(page):
+            if REHEARSE in command:
+                continue
             if re.search(r"headroomd |headroom local --", command):
                 self.start(command, shown)
             else:
@@ -102,8 +109,10 @@ class Pages(cli.Case):
                 self.setup += command + "\n"
         return len(steps(page))
 
+
+class Pages(Case):
     def test_the_readme(self):
-        self.assertGreaterEqual(self.follow("README.md"), 3)
+        self.assertGreaterEqual(self.follow("README.md"), 8)
         self.assertIn((SOURCE / "docs/examples/first/limits.yaml").read_text(), (SOURCE / "README.md").read_text())
 
     def test_the_quickstart(self):
@@ -113,6 +122,23 @@ class Pages(cli.Case):
         self.setup = 'export PATH="$PWD/build/demo:$PATH"; cd docs/examples\n'
         self.assertGreaterEqual(self.follow("docs/guides/test-and-roll-out.md"), 5)
         self.assertGreaterEqual(self.follow("docs/examples/README.md"), 2)
+
+
+class Rehearsal(Case):
+    def test_the_readme_shows_the_rows_and_columns_of_its_table(self):
+        """The figures differ in each run, and on a slow machine the verdict goes on to name untested cells."""
+        def without_figures(lines):
+            return [re.sub(r"\d[\d.]*( %)?|untested", "0", re.sub(r"(?<=guarantees held).*", "", line))
+                    for line in lines]
+
+        *before, (command, shown) = [step for step in steps("README.md") if "prod" in step[0]]
+        self.assertIn(REHEARSE, command)
+        for step in before:
+            self.expect(*step)
+        result = subprocess.run(["sh", "-c", command], cwd=self.folder, text=True, env=self.environment,
+                                capture_output=True, timeout=600, check=False)
+        self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
+        self.assertTrue(matches(without_figures(result.stdout.splitlines()), without_figures(shown)), result.stdout)
 
 
 if __name__ == "__main__":
