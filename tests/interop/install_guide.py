@@ -15,8 +15,8 @@ NODES = {f"{region}-{i}": f"10.0.{number}.{i}" for number, region in ((1, "eu"),
 class Guide:
     """Hands out the guide's blocks of commands, and notes which are left."""
 
-    def __init__(self):
-        sections = re.split(r"^## ", (ROOT / "docs/operate/install.md").read_text(), flags=re.MULTILINE)
+    def __init__(self, page="docs/operate/install.md"):
+        sections = re.split(r"^## ", (ROOT / page).read_text(), flags=re.MULTILINE)
         self.left = {section.split("\n")[0]: "".join(blocks) for section in sections
                      if (blocks := re.findall(r"^```sh\n(.*?)^```", section, re.DOTALL | re.MULTILINE))}
 

@@ -60,7 +60,7 @@ class Install(install_guide.Case):
         self.check_cluster(workstation, nodes)
         self.check_service(nodes["eu-2"])
         self.check_trial_and_removal(workstation)
-        self.assertEqual(list(self.guide.left), ["Use the folder of an earlier release", "Without Ansible"])
+        self.assertEqual(list(self.guide.left), ["Without Ansible"])
 
     def check_cluster(self, workstation, nodes):
         printed = workstation.run(self.guide.take("Check the cluster"))

@@ -258,7 +258,7 @@ class Playbook(install_guide.Case):
 
     def test_a_cluster_of_the_last_release_is_upgraded(self):
         """That release's own command writes the folder, and the nodes are installed by hand."""
-        guide = install_guide.Guide()
+        guide, upgrading = install_guide.Guide(), install_guide.Guide("docs/operate/upgrading.md")
         self.workstation, self.nodes = self.boot_cluster(NODES)
         self.workstation.run("mv build/release/headroom_*.deb new.deb")
         shutil.copy(released_package(), self.workstation.root / "root/build/release")
@@ -272,7 +272,7 @@ class Playbook(install_guide.Case):
         with self.load():
             self.workstation.run("apt-get install -y ./new.deb; cp new.deb prod/headroom.deb")
             with self.expect():
-                printed = self.workstation.run(guide.take("Use the folder of an earlier release"))
+                printed = self.workstation.run(upgrading.take("Use the folder of an earlier release"))
             self.assertIn("install 0.3.0 -> ", printed)
             self.edit("shared/limits.yaml", "limits:\n", "attributes: {id: {type: integer}}\nlimits:\n")
             self.refuses("a new feature before the upgrade", "limits.yaml")
