@@ -314,7 +314,6 @@ void hr_connections_flush(struct hr_connections *all)
     }
     hr_answer_box_empty(outbox);
     all->held_since = 0;
-    all->has_refused = false;
 }
 
 /* Sends the answers of connections that have no request in flight. Returns whether other answers are left. */
@@ -337,7 +336,7 @@ static bool flush_whole(struct hr_connections *all)
  * write, which costs more than a decision. */
 void hr_connections_flush_in_company(struct hr_connections *all, hr_ns now)
 {
-    bool is_old = all->held_since != 0 && now - all->held_since >= hr_connections_hold_ns(all);
+    bool is_old = all->held_since != 0 && now - all->held_since >= HR_ANSWERS_HELD_NS_MAX;
     if (is_old || !flush_whole(all)) {
         hr_connections_flush(all);
     } else if (all->held_since == 0) {
@@ -462,7 +461,6 @@ static void note_error(struct hr_connections *all, struct hr_span answer)
     if (ends_in_nil && answer.bytes > overload.bytes &&
         memcmp(answer.at + answer.bytes - overload.bytes, overload.at, overload.bytes) == 0) {
         all->stats.errors[HR_CODE_RESOURCE_EXHAUSTED]++; /* most answers in a flood, so they are not decoded */
-        all->has_refused = true;
     } else if (ends_in_nil && hr_message_decode(answer, &message) == HR_OK && hr_unpack_error(message.error, &fault)) {
         all->stats.errors[fault.code]++;
     }

@@ -182,7 +182,6 @@ struct hr_connections {
     struct hr_submitted submitted, running;
     char *call_buffer, *answer_buffer;     /* for codecs: HR_FRAME_BYTES_MAX, HR_ANSWER_BYTES_MAX; behind the outbox */
     struct hr_answer_box outbox;           /* answers that are not written yet */
-    bool has_refused;                      /* for overload, since the outbox was last flushed */
     hr_ns held_since;                      /* since when answers have been held back in the outbox; 0: none are */
     struct hr_call small[HR_TOGETHER_MAX]; /* each a part of the read buffer */
     uint32_t small_count;
@@ -283,13 +282,8 @@ void hr_connection_send_or_wait(struct hr_connection *connection);
 /* Sends all answers in the outbox. */
 void hr_connections_flush(struct hr_connections *all);
 
-/* In an overload, writes take the time that honest checks need, so answers are batched for longer. */
-static inline hr_ns hr_connections_hold_ns(const struct hr_connections *all)
-{
-    return all->has_refused ? HR_ANSWERS_HELD_IN_OVERLOAD_NS_MAX : HR_ANSWERS_HELD_NS_MAX;
-}
-
-/* As hr_connections_flush, but holds back the answers of connections with calls in flight for that long. */
+/* As hr_connections_flush, but holds back the answers of connections with calls in flight, for at most
+ * HR_ANSWERS_HELD_NS_MAX. */
 void hr_connections_flush_in_company(struct hr_connections *all, hr_ns now);
 
 /* --- connection_access_uv.c --- */

@@ -316,7 +316,7 @@ hr_ns hr_connections_deadline(const struct hr_connections *connections)
         !hr_link_is_alone(&connections->read_queue) || connections->has_waiting_listener) {
         return 0;
     }
-    return since == 0 ? INT64_MAX : since + hr_connections_hold_ns(connections);
+    return since == 0 ? INT64_MAX : since + HR_ANSWERS_HELD_NS_MAX;
 }
 
 static void make_later_ones_due(struct hr_connections *connections)

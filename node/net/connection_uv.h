@@ -6,8 +6,8 @@
  * just one small check, as from a client that does not pipeline, is batched with those of other connections. And if
  * some requests of a read wait for other nodes or for the store, the other answers are held back, so that one write may
  * take them all. In a region, and on a node with several workers, they are held for up to HR_ANSWERS_HELD_NS_MAX while
- * the connection has calls in flight, and longer in an overload. An idle loop has timers of whole milliseconds, so it
- * may send them a millisecond late.
+ * the connection has calls in flight. An idle loop has timers of whole milliseconds, so it may send them a millisecond
+ * late.
  *
  * What is shared by all connections is held once: the buffer that is read into, and the outbox that answers are packed
  * into. A connection keeps bytes of its own only while a message is incomplete, or its peer reads too slowly; an idle
@@ -74,7 +74,6 @@
 
 /* How long answers are held back to share a write with later answers to the same connection. */
 #define HR_ANSWERS_HELD_NS_MAX (HR_NS_PER_MS / 5)
-#define HR_ANSWERS_HELD_IN_OVERLOAD_NS_MAX (10 * HR_NS_PER_MS)
 
 #define HR_ENDING_NS_MAX (10 * HR_NS_PER_S)
 #define HR_PARTIAL_NS_MAX (10 * HR_NS_PER_S)
