@@ -13,8 +13,7 @@
 #define MAP_ENTRY_OWNER ".owner."
 #define MAP_ENTRY_STOPPED ".stopped."
 
-/* Partitions are synchronized this often, and at a request for one that is not known to be owned. Without strict caps
- * no request waits for the keeper, so once a tick is enough. */
+/* Partitions are synchronized this often, and at a request for one that is not known to be owned. */
 #define SYNC_NS (10 * HR_NS_PER_MS)
 
 /* This long after first contact with another region, any existing map entries would have arrived. */
@@ -432,6 +431,13 @@ static void tick_caps(struct hr_cap_keeper *keeper)
     keeper->store.may_write = true;
 }
 
+/* Without strict caps, and without counters that an earlier one has left to convert or free, once a tick is enough. */
+static hr_ns next_sync_at(const struct hr_cap_keeper *keeper, hr_ns now)
+{
+    const bool has_work = hr_cap_keeper_has_limits(keeper) || keeper->ledger.counter_count > 0;
+    return has_work ? now + SYNC_NS : hr_next_beat(now, HR_CAP_TICK_NS);
+}
+
 void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
 {
     keeper->now = now;
@@ -441,8 +447,7 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
     bool is_due = now.steady >= keeper->sync_at || version != keeper->partitions.map_version;
     keeper->partitions.map_version = version;
     if (is_due) {
-        keeper->sync_at =
-            hr_cap_keeper_has_limits(keeper) ? now.steady + SYNC_NS : hr_next_beat(now.steady, HR_CAP_TICK_NS);
+        keeper->sync_at = next_sync_at(keeper, now.steady);
         hr_cap_partitions_sync(keeper);
         learn_single_owners(keeper);
         follow_members(keeper);
