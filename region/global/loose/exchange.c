@@ -54,6 +54,7 @@ struct hr_loose {
     struct hr_loose_status counts;
     bool is_wanted, is_active;
     bool is_healed, has_scans;
+    bool has_new_limits;  /* under a lower amount, lazy reports may be urgent */
     bool asks_for_resync; /* by new claims, which some peers have yet to see */
     uint8_t routed;       /* a bit for each region that had all its owners when has_scans was last brought up to date */
     hr_ns started_at, tick_at, step_at;
@@ -384,6 +385,8 @@ static void claim_anew(struct hr_loose *loose, uint32_t worker)
 
 static void update_pools(struct hr_loose *loose, const struct hr_cap_standing *standing, struct hr_now now)
 {
+    const uint32_t lazy_rounds = loose->phase == RUNNING && !loose->has_new_limits ? 1 : HR_USAGE_LAZY_ROUNDS;
+    loose->has_new_limits = false;
     bool are_reports_late = false;
     for (uint32_t region = 0; region < loose->config.regions.count; region++) {
         are_reports_late |= hr_loose_peers_late_ns(&loose->peers, region) > 0;
@@ -393,7 +396,7 @@ static void update_pools(struct hr_loose *loose, const struct hr_cap_standing *s
         pool->side = loose->peers.side;
         pool->has_all_regions = loose->is_healed && pool->side.silent == 0 && !are_reports_late;
         pool->is_weightless = standing->weights[loose->config.regions.self] == 0;
-        for (uint32_t round = 0; round < (loose->phase == RUNNING ? 1 : HR_USAGE_LAZY_ROUNDS); round++) {
+        for (uint32_t round = 0; round < lazy_rounds; round++) {
             hr_usage_promote(pool, loose->lazy_round + round);
         }
         hr_usage_review_early(loose->config.limiters[worker], now);
@@ -487,6 +490,16 @@ void hr_loose_tick(struct hr_loose *loose, const struct hr_cap_standing *standin
 
 /* --- events --- */
 
+static bool has_queued_reports(const struct hr_loose *loose)
+{
+    for (uint32_t region = 0; region < loose->config.regions.count; region++) {
+        if (loose->batch.links[region].waiting > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void hr_loose_load(struct hr_loose *loose, const struct hr_limit_set *set)
 {
     bool has_limits = false;
@@ -494,10 +507,12 @@ void hr_loose_load(struct hr_loose *loose, const struct hr_limit_set *set)
         has_limits |= hr_limit_is_loose(&set->limits[i]);
     }
     const uint64_t hash = hr_usage_limits_hash(loose->config.limiters[0]);
-    if (has_limits && hash != loose->limits_hash) {
-        want_all_scanned(loose); /* for the counters of limits that have just become loose */
+    /* A scan finds the counters of limits that have just become loose, and gives queued reports their new class. */
+    if (has_limits && (hash != loose->limits_hash || has_queued_reports(loose))) {
+        want_all_scanned(loose);
     }
     loose->is_wanted |= has_limits;
+    loose->has_new_limits = true;
     loose->limits_hash = hash;
 }
 

@@ -21,7 +21,7 @@ struct loaded {
 /* Loads the world's limits into all nodes, and into their later boots. */
 static void reload(struct world *world)
 {
-    static struct loaded all[4];
+    static struct loaded all[8];
     static uint32_t loads;
     struct loaded *next = &all[loads++ % COUNT(all)];
     memcpy(next->limits, world->limits, sizeof(next->limits));
@@ -140,6 +140,39 @@ static void a_quota_that_is_lowered_to_its_usage_stays_spent_after_a_crash(void 
     close_world(world);
 }
 
+static void usage_that_was_too_small_to_hurry_is_reported_when_the_amount_falls(void **state)
+{
+    (void)state;
+    struct world *world = open_filled(QUOTA);
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer += CUSTOMERS / 10) {
+        assert_true(spend(world, EU, QUOTA, customer, 1));
+    }
+    world->limits[QUOTA].rule.capacity = SPENT + 1;
+    reload(world);
+    idle(world, 250);
+    expect_remaining(world, QUOTA, 0);
+    close_world(world);
+}
+
+/* Until a counter is converted, its customer could spend it again. So the keeper keeps its short tick for that. */
+static void a_strict_quota_that_becomes_loose_is_converted_at_the_short_tick(void **state)
+{
+    (void)state;
+    struct setting setting = daily(AMOUNT);
+    setting.weights[0] = ABSENT;
+    struct world *world = open_with(1, &setting);
+    for (uint32_t customer = 0; customer < 20; customer++) {
+        assert_true(spend(world, EU, QUOTA, customer, 1));
+    }
+    idle(world, 1000);
+    world->limits[BUCKET].cap = world->limits[QUOTA].cap = HR_CAP_LOOSE;
+    reload(world);
+    idle(world, 2);
+    const hr_ns wait_ns = hr_cap_keeper_deadline(world->cluster.cores[EU_1]->caps) - steady_of(world, EU_1);
+    assert_true(wait_ns <= 10 * HR_NS_PER_MS);
+    close_world(world);
+}
+
 /* Under the new rate, an old record would have refilled too much. A flush has what the sweep has converted since the
  * last one, and the copies of that: 1.5 % of the counters, and four times that in a compaction. */
 static void a_new_rate_is_saved_at_the_pace_of_the_sweep(void **state)
@@ -160,6 +193,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(new_amounts_need_no_record_and_no_report),
         cmocka_unit_test(a_quota_that_is_lowered_to_its_usage_stays_spent_after_a_crash),
+        cmocka_unit_test(usage_that_was_too_small_to_hurry_is_reported_when_the_amount_falls),
+        cmocka_unit_test(a_strict_quota_that_becomes_loose_is_converted_at_the_short_tick),
         cmocka_unit_test(a_new_rate_is_saved_at_the_pace_of_the_sweep),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
