@@ -69,13 +69,19 @@ static bool has_expired(const struct hr_held_block *held, hr_ns now)
     return now >= expires_at(held);
 }
 
+/* From then on the worker seems to have a single, sequential caller. */
+static hr_ns sequential_at(const struct hr_holder *holder)
+{
+    return hr_max(holder->concurrent_at, holder->other_connection_at) + SEQUENTIAL_NS;
+}
+
 /* Makes sure that a tick comes when the block is due or expires. */
 static void schedule(struct hr_holder *holder, const struct hr_held_block *held)
 {
     holder->due_at = hr_min(holder->due_at, held->due_at);
     if (held->state == BLOCK_OPEN) {
         holder->due_at = hr_min(holder->due_at, expires_at(held));
-        holder->due_at = hr_min(holder->due_at, holder->concurrent_at + SEQUENTIAL_NS);
+        holder->due_at = hr_min(holder->due_at, sequential_at(holder));
     }
 }
 
@@ -389,7 +395,7 @@ void hr_holder_tick(struct hr_holder *holder, hr_ns now)
     holder->due_at = INT64_MAX;
     for (uint32_t i = 0; i < holder->slots.fresh; i++) {
         struct hr_held_block *held = &holder->blocks[i];
-        if (held->state == BLOCK_OPEN && now - holder->concurrent_at >= SEQUENTIAL_NS) {
+        if (held->state == BLOCK_OPEN && now >= sequential_at(holder)) {
             give_back(holder, held, now);
         } else if (held->state == BLOCK_OPEN && has_expired(held, now)) {
             interrupt(holder, held, now);

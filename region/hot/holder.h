@@ -36,23 +36,15 @@ struct hr_holder {
     uint32_t open_count;
     hr_ns request_at, concurrent_at;
     uint64_t connection; /* of the last request */
-    hr_ns due_at;        /* no block needs a tick before this */
+    hr_ns other_connection_at;
+    hr_ns due_at; /* no block needs a tick before this */
 };
 
 /* Takes zero-filled memory from the bump. */
 void hr_holder_init(struct hr_holder *holder, const struct hr_holder_config *config, struct hr_bump *bump);
 
 /* Blocks are returned when the worker has had only one request at a time for half a second, so that a sequential caller
- * gets exact answers again. Requests are concurrent if they are in flight together, arrive at one instant, or come over
- * different connections. The last rule keeps a block in use: requests that it serves are too short to overlap. */
-static inline void hr_holder_note_caller(struct hr_holder *holder, uint64_t connection, hr_ns now)
-{
-    if (connection != holder->connection) {
-        holder->concurrent_at = now;
-    }
-    holder->connection = connection;
-}
-
+ * gets exact answers again. Requests are concurrent if they are in flight together or arrive at one instant. */
 static inline void hr_holder_note_job(struct hr_holder *holder, bool has_others_in_flight, hr_ns now)
 {
     if (has_others_in_flight) {
@@ -67,6 +59,16 @@ static inline void hr_holder_note_request(struct hr_holder *holder, bool has_oth
         holder->concurrent_at = now;
     }
     holder->request_at = now;
+}
+
+/* The requests that a block serves are too short to overlap. So callers on several connections keep the blocks that
+ * concurrent requests have earned. */
+static inline void hr_holder_note_caller(struct hr_holder *holder, uint64_t connection, hr_ns now)
+{
+    if (connection != holder->connection) {
+        holder->other_connection_at = now;
+    }
+    holder->connection = connection;
 }
 
 /* Requests a block of a hot counter, unless there is one already or there is no room. For a shared counter the request

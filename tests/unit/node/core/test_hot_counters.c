@@ -718,6 +718,7 @@ static void a_sequential_caller_with_many_keys_gets_no_block(void **state)
     (void)state;
     open_region(FULL_PLAN);
     for (uint32_t i = 1; i <= 15000; i++) {
+        seen.other_connection = i > 7500 ? i / 3 % 2 : 0; /* also if it has a pool of connections */
         assert_int_equal(ask(i % 3, of_org(0, "pro", "15"))->rows[1].remaining, 2000000 - 3 * i);
         pass(200);
     }
