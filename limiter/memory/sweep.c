@@ -181,5 +181,6 @@ void hr_limiter_sweep(struct hr_limiter *limiter, uint32_t cells, struct hr_now 
     hr_table_grow(&limiter->table, hr_min(cells, GROWTH_CELLS_MAX)); /* insertions may have stopped */
     hr_sweep_cells(limiter, cells + more, now);
     hr_previous_end_closing(limiter);
-    hr_limiter_sweep_allocations(limiter, cells / 16 + 1, now);
+    /* A node with mostly strict caps has a small table, but its allocations need 40 visits a second all the same. */
+    hr_limiter_sweep_allocations(limiter, cells / 16 + hr_min(cells / 4 + 1, 4U), now);
 }
