@@ -353,6 +353,19 @@ static void note_loose_window(struct hr_notes *notes, const struct hr_limit *lim
     }
 }
 
+/* Both regions of a loan keep its totals. If one forgot them, it would credit the other's next message again. */
+static void note_lasting_loans(struct hr_notes *notes, const struct hr_limit *limit)
+{
+    const enum hr_algorithm algorithm = limit->rule.algorithm;
+    const bool has_no_periods = algorithm == HR_SLIDING_WINDOW || algorithm == HR_CONCURRENCY;
+    if (has_no_periods && hr_limit_is_strict(limit) && limit->key_count > 0 && !limit->denies_all) {
+        hr_notes_add(notes,
+                     "%s is a strict %s: the counter of a key that has borrowed from another region is never freed, "
+                     "so keys that come and go can fill memory.counters; cap: loose frees idle counters",
+                     named("", limit->name).text, hr_algorithm_name(algorithm));
+    }
+}
+
 void hr_notes_add_lists(struct hr_notes *notes, const struct hr_limits_file *file)
 {
     for (uint32_t i = 0; file->list_reports != NULL && i < file->policy->list_count; i++) {
@@ -400,6 +413,9 @@ void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *fi
         note_high_costs(notes, &file->limits[i]);
         note_conditions(notes, file, &file->limits[i]);
         hr_notes_add_borrowing(notes, file, &file->limits[i]);
+        if (region_count != 1) {
+            note_lasting_loans(notes, &file->limits[i]);
+        }
     }
     note_placement(notes, file);
     if (region_count == 1) {

@@ -134,6 +134,19 @@ class Config(cli.Case):
         path = self.write("n.yaml", node + "regions: {eu: {}, us: {}}\n")
         self.assertNotIn("note", self.prints("config", "check", path))
 
+    def test_a_strict_cap_whose_counters_are_never_freed_is_noted(self):
+        self.write("l.yaml", "limits:\n"
+                             "  - {name: slots, key: [k], algorithm: concurrency, slots: 20, scope: global}\n"
+                             "  - {name: window, key: [k], algorithm: sliding_window, rate: 20/m, scope: global}\n"
+                             "  - {name: one, algorithm: sliding_window, rate: 20/m, scope: global}\n"
+                             "  - {name: bucket, key: [k], rate: 20/m, scope: global}\n"
+                             "  - {name: loose, key: [k], algorithm: concurrency, slots: 20, scope: global,\n"
+                             "     cap: loose}\n")
+        node = NODE + self.gossip("127.0.0.1") + "limits: l.yaml\n"
+        for regions, noted in ("regions: {eu: {}, us: {}}\n", ["slots", "window"]), ("", []):
+            lines = self.prints("config", "check", self.write("n.yaml", node + regions)).splitlines()
+            self.assertEqual([line.split()[1] for line in lines if "is never freed" in line], noted)
+
     def gossip(self, host, seed="127.0.0.1"):
         os.chmod(os.path.join(self.folder, self.write("secret", "s" * 16)), 0o600)
         return f"listen: {{gossip: 'tcp://{host}:7401'}}\ncluster: {{secret_file: secret, join: ['tcp://{seed}:1']}}\n"
