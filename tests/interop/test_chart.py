@@ -145,6 +145,12 @@ class Values(unittest.TestCase):
         container = objects["StatefulSet", "eu-headroom"]["spec"]["template"]["spec"]["containers"][0]
         self.assertEqual(container["image"], "headroom:1234567")
 
+    def test_only_scaling_to_or_from_one_pod_restarts_pods(self):
+        one, two, five = (self.helm.render("eu", {"replicas": count})["StatefulSet", "eu-headroom"]["spec"]["template"]
+                          for count in (1, 2, 5))
+        self.assertNotEqual(one, two)
+        self.assertEqual(two, five)
+
     def test_the_pod_monitor_selects_the_pods_and_sends_the_token(self):
         metrics = {"podMonitor": {"enabled": True, "tokenSecret": "t"}}
         objects = self.helm.render("eu", EVERYTHING | {"metrics": metrics})

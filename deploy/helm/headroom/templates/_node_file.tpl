@@ -70,7 +70,7 @@ tls:
 {{- end }}
 
 {{/* A new region is formed by a majority of its pods, so there can be only one. That number is no part of the pods'
-checksum: scaling restarts nothing. */}}
+checksum: scaling restarts nothing, except to or from one pod. */}}
 {{- define "headroom.nodeFile" -}}
 {{- $majority := dict "cluster" (dict "bootstrap_expect" (add1 (div .Values.replicas 2))) -}}
 {{- mergeOverwrite $majority (include "headroom.settings" . | fromYaml) | toYaml -}}

@@ -20,6 +20,10 @@ spec:
       labels: {{- merge (include "headroom.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
       annotations:
         checksum/node-file: {{ include "headroom.settings" . | sha256sum | quote }}
+        {{- /* A node learns only at its start whether it is meant to be alone. */}}
+        {{- if eq (int .Values.replicas) 1 }}
+        headroom/alone: "true"
+        {{- end }}
         {{- if .Values.metrics.annotations }}
         prometheus.io/scrape: "true"
         prometheus.io/port: "7402"
