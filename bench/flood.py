@@ -10,7 +10,6 @@ import contextlib
 import dataclasses
 import os
 import pathlib
-import re
 import resource
 import signal
 import statistics
@@ -18,15 +17,14 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 
-import everyday
 import flood_chart
 import flood_lab
 import lab
+import page
 import speed_probe
 from flood_lab import Generator, Group, Region, Result
 
-DOCS = everyday.BENCH.parent / "docs"
-PAGE, HEADING, CHART = DOCS / "reference/benchmarks.md", "## In a flood", DOCS / "images/flood.svg"
+HEADING, CHART = "## In a flood", page.DOCS / "images/flood.svg"
 FLOOD, TENFOLD, CALM = 3, 10, 0.2  # times the capacity
 CURVE = (0.1, 0.25, 0.5, 1, 2, 3, 5, 10)
 SPENT_PART = 0.01  # of each load is for the spent keys of each plan
@@ -128,28 +126,23 @@ class Row:
     is_aim: bool = False
 
     def text(self, value: float | None) -> str:
-        if value is None:
-            return ""
-        text = f"{value:{self.form}}".replace("%", " %")
-        return text if self.holds(value) else f"**{text}**"
+        return "" if value is None else f"{value:{self.form}}".replace("%", " %")
+
+    def verdict(self, value: float | None) -> str:
+        """Bold, if it misses what is wanted."""
+        return self.text(value) if value is None or self.holds(value) else f"**{self.text(value)}**"
 
 
-ROWS = (
-    Row("loads measured", "d", lambda runs: len(steady(runs.threefold()))),
-    Row("loads skipped, because the host's speed changed", "d",
-        lambda runs: len(runs.threefold()) - len(steady(runs.threefold()))),
+RESULT_ROWS = (
     Row("capacity, checks/s", ",.0f",
         lambda runs: summary(statistics.median, runs.threefold(), lambda one: one.capacity)),
-    Row("sent ÷ capacity", ".2f", lambda runs: summary(min, runs.threefold(), Flood.sent_part)),
     Row("exact decisions ÷ capacity, with many keys", ".2f",
         lambda runs: summary(statistics.median, runs.many_keys, Flood.exact_part),
         "at least 0.7", lambda value: value >= 0.7),
-    Row("admissions by spent limits, in skipped loads too", ",", Runs.spent_admitted, "0", lambda value: value == 0),
+    Row("admissions by spent limits", ",", Runs.spent_admitted, "0", lambda value: value == 0),
     Row("honest checks admitted, when one spent key makes the excess", ".1%",
         lambda runs: summary(statistics.mean, runs.one_key, Flood.honest_admitted),
         "at least 95 %; aim: 99 %", lambda value: value >= 0.95),
-    Row("the same, with the skipped loads", ".1%",
-        lambda runs: statistics.mean(map(Flood.honest_admitted, runs.one_key))),
     Row("answers that are late, missing, or errors on which callers fail open", ".1%", failing_open,
         "under 1 %", lambda value: value < 0.01),
     Row("at ten times the capacity: exact decisions ÷ capacity", ".2f",
@@ -158,8 +151,18 @@ ROWS = (
     Row("a crash at a fifth of the capacity: honest checks admitted", ".1%",
         lambda runs: statistics.median(map(Result.honest_admitted, runs.crashes)),
         "at least 99 %", lambda value: value >= 0.99),
-    Row("the same, in the worst crash", ".1%", lambda runs: min(map(Result.honest_admitted, runs.crashes))),
 )
+METHOD_ROWS = (
+    Row("loads measured", "d", lambda runs: len(steady(runs.threefold()))),
+    Row("loads skipped, because the host's speed changed", "d",
+        lambda runs: len(runs.threefold()) - len(steady(runs.threefold()))),
+    Row("sent ÷ capacity", ".2f", lambda runs: summary(min, runs.threefold(), Flood.sent_part)),
+    Row("honest checks admitted beside one spent key, with the skipped loads", ".1%",
+        lambda runs: statistics.mean(map(Flood.honest_admitted, runs.one_key))),
+    Row("honest checks admitted in the worst crash", ".1%",
+        lambda runs: min(map(Result.honest_admitted, runs.crashes))),
+)
+ROWS = RESULT_ROWS + METHOD_ROWS
 
 
 def with_spent(spent: Sequence[Group], *more: Group) -> list[Group]:
@@ -284,7 +287,7 @@ def run_case(options: argparse.Namespace, case: Case) -> Runs:
 
 
 def flood_table(cases: dict[Case, Runs]) -> str:
-    rows = [(row.name, *(row.text(row.value(runs)) for runs in cases.values()), row.wanted) for row in ROWS]
+    rows = [(row.name, *(row.verdict(row.value(runs)) for runs in cases.values()), row.wanted) for row in ROWS]
     return str(lab.table(("at three times the capacity", *(case.title for case in cases), "required"), rows))
 
 
@@ -349,14 +352,16 @@ def pipelined_table(options: argparse.Namespace) -> str:
     return str(lab.table(("pipelined, exact decisions/s", "this build", "the other", "ratio"), rows))
 
 
-def publish(table: str) -> None:
-    """Replaces what follows the command in the page's section."""
+def manual_table(rows: Sequence[Row], cases: dict[Case, Runs]) -> str:
+    lines = [(row.name, *(row.text(row.value(runs)) for runs in cases.values())) for row in rows]
+    return str(lab.table(("at three times the capacity", *(case.title for case in cases)), lines))
+
+
+def publish(cases: dict[Case, Runs]) -> None:
     chart = f"![Exact decisions against offered load, for three nodes and plain Redis](../images/{CHART.name})"
-    text, count = re.subn(rf"(?s)(\n{HEADING}\n.*?\n    python3 [^\n]*\n\n).*?(?=## )",
-                          lambda found: f"{found[1]}{table}\n{chart}\n\n", PAGE.read_text(encoding="utf-8"))
-    if count != 1:
-        raise RuntimeError(f"{PAGE} has no section `{HEADING}` with a command")
-    PAGE.write_text(text, encoding="utf-8")
+    recommended = {case: runs for case, runs in cases.items() if case.is_required()}
+    page.publish(HEADING, f"{manual_table(RESULT_ROWS, recommended)}\n{chart}")
+    page.publish(HEADING, manual_table(METHOD_ROWS, cases), page.MEASURING)
 
 
 def parse() -> argparse.Namespace:
@@ -411,7 +416,7 @@ def run(options: argparse.Namespace) -> None:
         options.chart.write_text(run_curve(options), encoding="utf-8")
         print(f"The chart is in {options.chart}.\n", flush=True)
     if options.publish:
-        publish(flood_table(cases))
+        publish(cases)
     if "pipelined" in options.only and options.beside:
         print(pipelined_table(options), flush=True)
     if options.smoke:
