@@ -1,4 +1,5 @@
 #include <poll.h>
+#include <sched.h>
 #include <stdlib.h>
 
 #include "base/minmax.h"
@@ -131,6 +132,11 @@ static void take_turn(struct hr_worker *worker)
     if (worker->phase < HR_WORKER_CLOSING) {
         set_busy_polling(worker, holds_packets);
         set_timer(worker, now.steady);
+    }
+    /* A worker with a backlog never sleeps. On a shared core it would run for a whole time slice, and a call that has
+     * to wait for the slices of several workers misses its deadline. */
+    if (hr_connections_was_turn_full(worker->connections)) {
+        (void)sched_yield();
     }
 }
 
