@@ -134,8 +134,8 @@ static void take_turn(struct hr_worker *worker)
         set_timer(worker, now.steady);
     }
     /* A worker with a backlog never sleeps. On a shared core it would run for a whole time slice, and a call that has
-     * to wait for the slices of several workers misses its deadline. */
-    if (hr_connections_was_turn_full(worker->connections)) {
+     * to wait for the slices of many workers misses its deadline. A single worker gains more from long runs. */
+    if (worker->config.pool != NULL && hr_connections_was_turn_full(worker->connections)) {
         (void)sched_yield();
     }
 }
