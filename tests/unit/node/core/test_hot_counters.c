@@ -713,12 +713,23 @@ static void a_lone_caller_in_a_busy_region_sees_every_unit(void **state)
     }
 }
 
+static void a_sequential_caller_with_a_pool_of_connections_gets_no_block(void **state)
+{
+    (void)state;
+    open_region(FULL_PLAN);
+    for (uint32_t i = 1; i <= 7500; i++) {
+        seen.other_connection = i / 3 % 2;
+        assert_int_equal(ask(i % 3, of_org(0, "pro", "15"))->rows[1].remaining, 2000000 - 3 * i);
+        pass(200);
+    }
+    assert_int_equal(totals().blocks, 0);
+}
+
 static void a_sequential_caller_with_many_keys_gets_no_block(void **state)
 {
     (void)state;
     open_region(FULL_PLAN);
     for (uint32_t i = 1; i <= 15000; i++) {
-        seen.other_connection = i > 7500 ? i / 3 % 2 : 0; /* also if it has a pool of connections */
         assert_int_equal(ask(i % 3, of_org(0, "pro", "15"))->rows[1].remaining, 2000000 - 3 * i);
         pass(200);
     }
@@ -956,6 +967,7 @@ int main(void)
         cmocka_unit_test(the_block_of_a_shadow_limit_counts_and_denies_nothing),
         cmocka_unit_test(the_usual_plans_are_decided_by_blocks),
         TEST(a_lone_caller_in_a_busy_region_sees_every_unit),
+        TEST(a_sequential_caller_with_a_pool_of_connections_gets_no_block),
         TEST(a_sequential_caller_with_many_keys_gets_no_block),
         TEST(a_shared_quota_is_exact_near_its_limit),
         TEST(a_block_is_only_for_its_tier),
