@@ -128,7 +128,7 @@ static void await_coordinator(struct hr_core *core, const struct hr_local_job *l
     bool falls_back = local->coordinator.unanswered.members[0] != 0;
     for (uint32_t i = 0; i < touches->count; i++) {
         const struct hr_place place = hr_core_place_for(core, touches->at[i].counter, now);
-        falls_back |= place.kind == HR_PLACE_NOBODY;
+        falls_back |= place.kind == HR_PLACE_NOBODY || hr_place_is_at_node_of(&place, local->coordinator.skipped);
     }
     hr_router_await_coordinator(core->router, local->job, falls_back, now.steady);
 }

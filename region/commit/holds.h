@@ -99,6 +99,7 @@ struct hr_coordinator_request {
     struct hr_span params;            /* valid params of the verb's method */
     hr_ns deadline;
     struct hr_unanswered unanswered;
+    uint64_t skipped;    /* a member whose node counts as silent without being asked; 0: none */
     bool is_for_journal; /* a charge or refund that another node may have carried out: no owner is asked at once */
     hr_ns expires_at;    /* the sender may give up at this time, so nothing is committed later */
     hr_ns retry_until;   /* after this time the caller would answer is_moving with an error */

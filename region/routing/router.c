@@ -164,7 +164,7 @@ static bool take_one(struct hr_router *router, const struct hr_asker *asker, str
     if (is_check) {
         hr_job_enter_window(router, job, needs_keys ? &keys : NULL);
     }
-    hr_job_start(router, job, known, now.steady + hr_router_wait_ns(router, known), now);
+    hr_job_start(router, job, known, now.steady + hr_router_wait_ns(router, known, now.steady), now);
     return true;
 }
 

@@ -283,6 +283,7 @@ void hr_job_give_up_on_target(struct hr_router *router, struct hr_job *job, hr_n
 {
     hr_assert(job->state == HR_JOB_ASKING && job->hops == 0);
     router->counts.silent++;
+    hr_silent_node_note_timeout(&router->silent_node, &router->config.places, job->target, now);
     if (job->tried.count == (job->method == HR_METHOD_CHECK ? HR_TRIED_MAX : 1)) {
         hr_job_fail(router, job, HR_CODE_DEADLINE_EXCEEDED, "the nodes that own its counters did not answer in time");
         return;

@@ -184,6 +184,12 @@ static size_t bytes_of(const struct hr_job *job)
                                        : HR_ANSWER_HEAD_BYTES + job->answer.bytes;
 }
 
+/* A standby must be told of a skipped owner, or it would pass the check on to it. */
+static uint64_t silent_member_of(const struct hr_job *job)
+{
+    return job->tried.count == 0 && job->asks_standby ? job->skipped : job->tried.members[0];
+}
+
 static void write_job(struct hr_router *router, const struct hr_job *job, hr_ns now, struct hr_le_writer *out)
 {
     if (job->state == HR_JOB_ANSWERED) {
@@ -196,7 +202,7 @@ static void write_job(struct hr_router *router, const struct hr_job *job, hr_ns 
     const struct hr_wire_call call = {
         .id = is_own ? job->id : job->origin_id,
         .origin = is_own ? 0 : job->origin,
-        .silent = job->tried.members[0],
+        .silent = silent_member_of(job),
         .hops = (uint8_t)(job->hops + 1),
         .method = job->method,
         .left_us = left < HR_CALL_LEFT_US_MAX ? (uint32_t)left : HR_CALL_LEFT_US_MAX,

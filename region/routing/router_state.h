@@ -22,6 +22,7 @@
 #include "region/routing/job_state.h"
 #include "region/routing/route.h"
 #include "region/routing/router.h"
+#include "region/routing/silent_node.h"
 #include "rpc/api/params.h"
 
 /* Outgoing jobs are hashed into this many lists by target, and answers by connection. */
@@ -48,6 +49,7 @@ struct hr_job {
     bool may_be_refused;  /* BLOCKED: for overload, at resume_at */
     bool takes_compact;   /* remote: as in hr_wire_call */
     bool has_looked_back; /* for its id, at its earlier anchor */
+    bool asks_standby;    /* ASKING: in place of the anchor's owner */
     bool was_returned;    /* a call has come back without a decision */
     struct hr_buffer params, answer;
     hr_ns deadline, resume_at, defer_until; /* deadline 0: not started */
@@ -57,6 +59,7 @@ struct hr_job {
     uint64_t origin, origin_id;             /* remote: the origin, and its id for the call */
     uint64_t target;                        /* the member that its call or answer goes to */
     struct hr_tried tried;
+    uint64_t skipped;              /* a member of a node that it is routed around without a call (silent_node.h) */
     uint64_t via;                  /* remote: the sender */
     struct hr_asker asker;         /* of a client's request */
     uint32_t gather;               /* index of its check_many; HR_ROUTER_NONE: it is no part of one */
@@ -117,6 +120,7 @@ struct hr_router {
     hr_ns window_wake_at;       /* no place in the window is overdue before this */
     hr_ns congested_until;      /* the queue stays short until then */
     struct hr_heavy_share heavy_share;
+    struct hr_silent_node silent_node;
     hr_ns read_wait_ns;
     hr_ns refused_at; /* the last time for overload */
     struct hr_earlier_order order;
@@ -279,7 +283,7 @@ struct hr_fair_keys hr_router_fair_keys(struct hr_router *router, enum hr_method
                                         const struct hr_decoded_check *known, struct hr_now now);
 
 /* How long to wait for an owner's answer to this request. `known` may be NULL. */
-hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_decoded_check *known);
+hr_ns hr_router_wait_ns(struct hr_router *router, const struct hr_decoded_check *known, hr_ns now);
 
 /* The time since the job's first deadline. */
 hr_ns hr_job_overdue(const struct hr_job *job, hr_ns now);

@@ -9,6 +9,7 @@
 
 #include "limiter/memory/estimates.h"
 #include "region/partition.h"
+#include "region/routing/silent_node.h"
 #include "tests/lib/limiter_fixture.h"
 #include "tests/lib/route_sim.h"
 
@@ -21,7 +22,7 @@ static const struct sim_net quick = {.delay_min = MS(1), .delay_max = MS(1)};
 /* Answers take more than three eighths of the deadline, so the window shrinks to 64: 8,000 checks a second. */
 static const struct sim_net slow = {.delay_min = MS(4), .delay_max = MS(4)};
 
-static struct sim *open_region(struct sim_net net)
+static struct sim *open_region_with(struct sim_net net, enum hr_on_unavailable on_unavailable)
 {
     static const struct hr_span user = {"user", 4};
     const struct hr_limit limit = {.name = HR_SPAN("hourly"),
@@ -29,13 +30,18 @@ static struct sim *open_region(struct sim_net net)
                                    .key_count = 1,
                                    .rule = {.algorithm = HR_QUOTA, .unit = HR_HOUR, .capacity = CAPACITY},
                                    .durability = HR_MEMORY,
-                                   .on_unavailable = HR_UNAVAILABLE_LOCAL};
+                                   .on_unavailable = on_unavailable};
     struct sim *sim = sim_open(1, 3, &limit, 1, net);
     for (uint32_t partition = 0; partition < HR_PARTITIONS; partition++) {
         sim_own(sim, partition, 1 + partition % 2);
     }
     sim_allow_refusals(sim);
     return sim;
+}
+
+static struct sim *open_region(struct sim_net net)
+{
+    return open_region_with(net, HR_UNAVAILABLE_LOCAL);
 }
 
 static uint32_t check_as(struct sim *sim, uint32_t user)
@@ -385,6 +391,53 @@ static void checks_with_a_long_deadline_do_not_hold_up_the_others(void **state)
     sim_close(sim);
 }
 
+/* Returns how many calls node 0 makes for so many checks, all of which are answered. */
+static uint64_t calls_for(struct sim *sim, const char *attributes, uint32_t count)
+{
+    const uint64_t sent = hr_router_counts(sim_router(sim, 0)).sent;
+    for (uint32_t i = 0; i < count; i++) {
+        (void)sim_check(sim, 0, attributes, 1, false);
+    }
+    sim_run(sim, MS(100));
+    assert_true(sim_request(sim, sim_request_count(sim) - 1)->is_answered);
+    return hr_router_counts(sim_router(sim, 0)).sent - sent;
+}
+
+static void a_dead_owner_is_skipped_after_many_timeouts_until_it_is_heard(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region(quick);
+    char to_dead[32], to_living[32];
+    crash_an_owner(sim, to_dead, to_living);
+    assert_int_equal(calls_for(sim, to_dead, HR_SILENT_NODE_TIMEOUTS - 1), HR_SILENT_NODE_TIMEOUTS - 1);
+    assert_int_equal(calls_for(sim, to_dead, 2), 2);
+    assert_int_equal(calls_for(sim, to_dead, 20), 0);
+    assert_int_equal(calls_for(sim, to_living, 20), 20);
+    for (uint32_t i = 0; i < sim_request_count(sim); i++) {
+        assert_true(!sim_request(sim, i)->is_fault && sim_request(sim, i)->decision.allowed);
+    }
+
+    sim_run(sim, MS(1000));
+    assert_int_equal(calls_for(sim, to_dead, 40), 40);
+    assert_int_equal(calls_for(sim, to_dead, 20), 0);
+    sim_restart(sim, 2);
+    assert_int_equal(calls_for(sim, to_dead, 20), 20);
+    assert_true(is_admitted_exactly(sim_request(sim, sim_request_count(sim) - 1)));
+    sim_close(sim);
+}
+
+/* It may only have paused. */
+static void an_owner_is_never_skipped_if_the_fallback_would_deny(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region_with(quick, HR_UNAVAILABLE_DENY);
+    char to_dead[32], to_living[32];
+    crash_an_owner(sim, to_dead, to_living);
+    assert_int_equal(calls_for(sim, to_dead, 100), 100);
+    assert_int_equal(calls_for(sim, to_dead, 100), 100);
+    sim_close(sim);
+}
+
 static void a_spent_key_among_others_does_not_fill_the_window(void **state)
 {
     (void)state;
@@ -727,6 +780,8 @@ int main(void)
         cmocka_unit_test(a_check_many_in_a_flood_is_answered_in_time),
         cmocka_unit_test(a_busy_key_is_not_refused_for_the_line_of_another),
         cmocka_unit_test(checks_with_a_long_deadline_do_not_hold_up_the_others),
+        cmocka_unit_test(a_dead_owner_is_skipped_after_many_timeouts_until_it_is_heard),
+        cmocka_unit_test(an_owner_is_never_skipped_if_the_fallback_would_deny),
         cmocka_unit_test(a_spent_key_among_others_does_not_fill_the_window),
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood_that_takes_all_coordinators),
         cmocka_unit_test(a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not),
