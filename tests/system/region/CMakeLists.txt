@@ -17,6 +17,8 @@ set_tests_properties(region/wan_released PROPERTIES FIXTURES_REQUIRED released)
 # A node that another test starves may rightly mark figures that these expect to be exact.
 headroom_label(quiet region/accuracy)
 headroom_label("quiet;slow" region/usage_faults_starved)
+# A reserved charge rightly fails if other tests keep the disk busy for half a second.
+headroom_label(quiet region/usage_faults_settling)
 # Nine nodes gossip through one proxy. If that is short of processor time, the regions lose contact.
 headroom_label("quiet;slow" region/dead_link_three_nodes)
 
