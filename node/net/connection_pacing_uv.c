@@ -18,8 +18,9 @@
 /* All that is read is served at once. The checks in a whole buffer would take several times READING_NS_MAX. */
 #define PACED_READ_BYTES (16U << 10)
 
-/* A turn counts for at most this long in a wait, so that a pause of the process is not taken for an overload. */
-#define TURN_NS_MAX (10 * HR_NS_PER_MS)
+/* A turn counts for at most this long in a wait, so that one pause of the process is no sign of a flood. Workers that
+ * share a core take nearly this long for each turn in a flood, and must still notice that their answers are late. */
+#define TURN_NS_MAX (40 * HR_NS_PER_MS)
 
 /* --- the wait of unread bytes --- */
 

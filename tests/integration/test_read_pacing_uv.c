@@ -205,6 +205,41 @@ static void a_turn_serves_only_a_part_of_a_backlog_and_is_then_full(void **state
     close_node(&node);
 }
 
+/* Three clients ask at once, and each turn reads from one. Returns the longest wait that the node has measured. */
+static hr_ns wait_with_turns_of(hr_ns first_ns, hr_ns second_ns)
+{
+    struct node node = {0};
+    int fds[3];
+    open_node(&node);
+    for (uint32_t i = 0; i < 3; i++) {
+        fds[i] = connect_to(&node);
+        take_turn(&node);
+    }
+    for (uint32_t i = 0; i < 3; i++) {
+        ask(fds[i]);
+    }
+
+    node.clock.steady_offset_ns += first_ns;
+    take_turn(&node);
+    node.clock.steady_offset_ns += second_ns;
+    take_turn(&node);
+    take_turn(&node);
+    assert_int_equal(node.served, 3);
+
+    for (uint32_t i = 0; i < 3; i++) {
+        (void)close(fds[i]);
+    }
+    close_node(&node);
+    return node.longest_wait_ns;
+}
+
+static void slow_turns_count_in_a_wait_and_a_pause_only_as_one_of_them(void **state)
+{
+    (void)state;
+    assert_in_range(wait_with_turns_of(30 * HR_NS_PER_MS, 30 * HR_NS_PER_MS), 60 * HR_NS_PER_MS, 80 * HR_NS_PER_MS);
+    assert_in_range(wait_with_turns_of(0, 5 * HR_NS_PER_S), 40 * HR_NS_PER_MS, 80 * HR_NS_PER_MS);
+}
+
 static void new_connections_do_not_keep_an_old_one_from_its_turn(void **state)
 {
     (void)state;
@@ -300,6 +335,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(back_pressure_on_one_client_is_no_wait_to_be_read),
         cmocka_unit_test(a_turn_serves_only_a_part_of_a_backlog_and_is_then_full),
+        cmocka_unit_test(slow_turns_count_in_a_wait_and_a_pause_only_as_one_of_them),
         cmocka_unit_test(new_connections_do_not_keep_an_old_one_from_its_turn),
         cmocka_unit_test(many_connections_take_turns_and_few_are_polled),
         cmocka_unit_test(a_stop_also_ends_the_reads_of_queued_connections),
