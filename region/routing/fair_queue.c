@@ -8,6 +8,9 @@
 #define DECAY_ARRIVALS 4096U
 #define HEAVY_ARRIVALS 128U
 
+/* They are also halved after this time. Otherwise the key of an earlier flood would still seem the heaviest. */
+#define DECAY_NS HR_NS_PER_S
+
 /* Unrelated checks give each flow 4 to 8 arrivals, and a check may have been counted twice itself. */
 #define SPARSE_ARRIVALS_MAX 2U
 
@@ -44,20 +47,23 @@ static uint16_t flow_of(const struct hr_fair_queue *queue, const struct hr_fair_
     return (uint16_t)((has_heavy ? heavy : all) % HR_FAIR_FLOWS);
 }
 
-static void decay(struct hr_fair_queue *queue)
+static void decay(struct hr_fair_queue *queue, hr_ns now)
 {
+    const hr_ns periods = (now - queue->decayed_at) / DECAY_NS;
+    const unsigned halvings = (unsigned)hr_min(hr_max(periods, (hr_ns)1), (hr_ns)31);
     for (uint32_t i = 0; i < HR_FAIR_FLOWS; i++) {
-        queue->key_arrivals[i] /= 2;
-        queue->flows[i].arrivals /= 2;
+        queue->key_arrivals[i] >>= halvings;
+        queue->flows[i].arrivals >>= halvings;
     }
-    queue->flow_arrivals_max /= 2;
+    queue->flow_arrivals_max >>= halvings;
     queue->arrivals_since_decay = 0;
+    queue->decayed_at = now;
 }
 
-void hr_fair_queue_count_arrival(struct hr_fair_queue *queue, const struct hr_fair_keys *keys)
+void hr_fair_queue_count_arrival(struct hr_fair_queue *queue, const struct hr_fair_keys *keys, hr_ns now)
 {
-    if (++queue->arrivals_since_decay == DECAY_ARRIVALS) {
-        decay(queue);
+    if (++queue->arrivals_since_decay == DECAY_ARRIVALS || now - queue->decayed_at >= DECAY_NS) {
+        decay(queue, now);
     }
     for (uint32_t i = 0; i < keys->count; i++) {
         queue->key_arrivals[keys->at[i]]++;
@@ -232,7 +238,7 @@ void hr_fair_queue_pass(struct hr_fair_queue *queue, uint32_t index, const struc
     begin_flight(queue, &queue->entries[index]);
 }
 
-void hr_fair_queue_end_flight(struct hr_fair_queue *queue, uint32_t index, bool is_denied)
+void hr_fair_queue_end_flight(struct hr_fair_queue *queue, uint32_t index, bool is_admitted)
 {
     struct hr_fair_entry *entry = &queue->entries[index];
     struct hr_fair_flow *flow = &queue->flows[entry->flow];
@@ -240,7 +246,13 @@ void hr_fair_queue_end_flight(struct hr_fair_queue *queue, uint32_t index, bool 
     entry->is_in_flight = false;
     flow->in_flight--;
     queue->in_flight--;
-    flow->extra_places = is_denied ? hr_min(flow->extra_places + 1, EXTRA_PLACES_MAX) : EXTRA_PLACES_MAX;
+    flow->extra_places = is_admitted ? EXTRA_PLACES_MAX : hr_min(flow->extra_places + 1, EXTRA_PLACES_MAX);
+}
+
+void hr_fair_queue_lift_oldest_bound(struct hr_fair_queue *queue)
+{
+    hr_assert(queue->count > 0);
+    queue->flows[queue->entries[queue->oldest].flow].extra_places = EXTRA_PLACES_MAX;
 }
 
 uint32_t hr_fair_queue_pop(struct hr_fair_queue *queue)

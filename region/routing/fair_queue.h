@@ -5,9 +5,9 @@
  * those alone, so that one API key is one flow from however many addresses it comes, and one address whatever keys it
  * makes up.
  *
- * A flow whose checks arrive mixed with others starts with a few places in flight. A denial adds one, as in TCP's slow
- * start; an admission or a silent owner lifts the bound. Otherwise a spent key would send a whole window to one owner,
- * from every worker at once.
+ * A flow whose checks arrive mixed with others starts with a few places in flight. An admission lifts that bound, and
+ * any other outcome adds one place, as in TCP's slow start. Otherwise a spent key would send a whole window to one
+ * owner, from every worker at once.
  *
  * Entries are numbered by the caller, from 0 to entries_max - 1.
  *
@@ -63,6 +63,7 @@ struct hr_fair_queue {
     uint32_t *key_arrivals; /* the recent arrivals with each key */
     uint32_t flow_arrivals_max;
     uint32_t arrivals_since_decay;
+    hr_ns decayed_at;
     uint16_t last_flow; /* that was pushed or passed */
     uint16_t *turns;    /* a ring of flows, the next to be served first */
     uint32_t first_turn, turn_count;
@@ -76,7 +77,7 @@ void hr_fair_queue_init(struct hr_fair_queue *queue, uint32_t entries_max, struc
 void hr_fair_keys_add(struct hr_fair_keys *keys, struct hr_id128 counter);
 
 /* Call for each check that arrives while others wait. */
-void hr_fair_queue_count_arrival(struct hr_fair_queue *queue, const struct hr_fair_keys *keys);
+void hr_fair_queue_count_arrival(struct hr_fair_queue *queue, const struct hr_fair_keys *keys, hr_ns now);
 
 /* True if the flow of these keys is heavy, and has at least half as many arrivals as any other. */
 bool hr_fair_queue_is_heaviest(const struct hr_fair_queue *queue, const struct hr_fair_keys *keys);
@@ -105,12 +106,13 @@ static inline bool hr_fair_queue_is_in_flight(const struct hr_fair_queue *queue,
 {
     return queue->entries[index].is_in_flight;
 }
-void hr_fair_queue_end_flight(struct hr_fair_queue *queue, uint32_t index, bool is_denied);
+void hr_fair_queue_end_flight(struct hr_fair_queue *queue, uint32_t index, bool is_admitted);
 
 /* These need a queue that is not empty. */
 uint32_t hr_fair_queue_pop_oldest(struct hr_fair_queue *queue);
 hr_ns hr_fair_queue_oldest_at(const struct hr_fair_queue *queue);
 uint32_t hr_fair_queue_oldest_flow_length(const struct hr_fair_queue *queue);
+void hr_fair_queue_lift_oldest_bound(struct hr_fair_queue *queue);
 
 /* True if checks of several flows wait, or those of one wait while others are in flight. */
 bool hr_fair_queue_is_contended(const struct hr_fair_queue *queue);

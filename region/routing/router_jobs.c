@@ -124,10 +124,14 @@ void hr_router_wake_by(struct hr_router *router, hr_ns at)
 
 /* --- answers --- */
 
+static bool has_result(const struct hr_job *job)
+{
+    return job->state == HR_JOB_ANSWERED && job->verdict == HR_VERDICT_RESULT;
+}
+
 static bool is_denial(const struct hr_router *router, const struct hr_job *job)
 {
-    return job->state == HR_JOB_ANSWERED && job->verdict == HR_VERDICT_RESULT &&
-           !hr_is_admission(hr_buffer_bytes(&router->buffers, job->answer));
+    return has_result(job) && !hr_is_admission(hr_buffer_bytes(&router->buffers, job->answer));
 }
 
 void hr_job_leave_window(struct hr_router *router, struct hr_job *job)
@@ -149,7 +153,7 @@ void hr_job_leave_window(struct hr_router *router, struct hr_job *job)
     if (is_denied && hr_fair_queue_is_entry_heaviest(&router->queue, index)) {
         hr_heavy_share_note_denial(&router->heavy_share);
     }
-    hr_fair_queue_end_flight(&router->queue, index, is_denied);
+    hr_fair_queue_end_flight(&router->queue, index, has_result(job) && !is_denied);
 }
 
 /* A result that comes after the deadline has waited for a silent node, so it says nothing about the load. */

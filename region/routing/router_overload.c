@@ -224,7 +224,7 @@ static bool is_shedding(struct hr_router *router, hr_ns now)
 
 bool hr_router_sheds_keys(struct hr_router *router, const struct hr_fair_keys *keys, hr_ns now)
 {
-    hr_fair_queue_count_arrival(&router->queue, keys);
+    hr_fair_queue_count_arrival(&router->queue, keys, now);
     if (!is_shedding(router, now) || !hr_fair_queue_is_heaviest(&router->queue, keys)) {
         return false;
     }
@@ -314,6 +314,20 @@ static void free_overdue_places(struct hr_router *router, hr_ns now)
     }
 }
 
+/* While the window has room and there is no flood, the oldest check waits only for its flow's slow start. Its owner is
+ * then silent or waits for a disk, which is no reason to refuse it. */
+static void expire_oldest(struct hr_router *router, hr_ns now)
+{
+    if (hr_call_window_has_room(&router->window) && hr_heavy_share_is_whole(&router->heavy_share)) {
+        hr_fair_queue_lift_oldest_bound(&router->queue);
+        hr_router_begin_queued(router);
+        return;
+    }
+    struct hr_job *job = &router->jobs[hr_fair_queue_pop_oldest(&router->queue)];
+    hr_assert(job->state == HR_JOB_QUEUED);
+    hr_job_refuse(router, job, now);
+}
+
 void hr_router_tick_queue(struct hr_router *router, hr_ns now)
 {
     if (router->queue.waiting_flows > HR_FAIR_FLOWS / 2 &&
@@ -321,9 +335,7 @@ void hr_router_tick_queue(struct hr_router *router, hr_ns now)
         router->congested_until = now + CONGESTED_NS;
     }
     while (router->queue.count > 0 && now >= oldest_expires_at(router)) {
-        struct hr_job *job = &router->jobs[hr_fair_queue_pop_oldest(&router->queue)];
-        hr_assert(job->state == HR_JOB_QUEUED);
-        hr_job_refuse(router, job, now);
+        expire_oldest(router, now);
     }
     if (router->queue.count > 0 && now >= router->window_wake_at) {
         free_overdue_places(router, now);

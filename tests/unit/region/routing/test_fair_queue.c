@@ -38,7 +38,7 @@ static struct hr_fair_keys keys_of(uint64_t first, uint64_t second)
 static void push(uint32_t index, uint64_t first, uint64_t second)
 {
     const struct hr_fair_keys keys = keys_of(first, second);
-    hr_fair_queue_count_arrival(&queue, &keys);
+    hr_fair_queue_count_arrival(&queue, &keys, 0);
     hr_fair_queue_push(&queue, index, &keys, index);
 }
 
@@ -46,7 +46,7 @@ static void push(uint32_t index, uint64_t first, uint64_t second)
 static uint32_t serve(void)
 {
     const uint32_t index = hr_fair_queue_pop(&queue);
-    hr_fair_queue_end_flight(&queue, index, false);
+    hr_fair_queue_end_flight(&queue, index, true);
     return index;
 }
 
@@ -87,13 +87,13 @@ static void a_flow_among_others_earns_its_places(void **state)
     assert_false(hr_fair_queue_may_pass(&queue, &flooder));
     assert_true(hr_fair_queue_may_pass(&queue, &honest));
 
-    hr_fair_queue_end_flight(&queue, 100, false);
+    hr_fair_queue_end_flight(&queue, 100, true);
     assert_false(hr_fair_queue_is_contended(&queue));
     for (uint32_t i = 0; i < 8; i++) {
-        hr_fair_queue_end_flight(&queue, i, true);
+        hr_fair_queue_end_flight(&queue, i, false);
     }
     assert_int_equal(pop_all(), 16);
-    hr_fair_queue_end_flight(&queue, 8, false);
+    hr_fair_queue_end_flight(&queue, 8, true);
     assert_int_equal(pop_all(), 100 - 8 - 16);
 }
 
@@ -105,7 +105,7 @@ static void a_flow_alone_has_no_bound_and_an_idle_one_starts_again(void **state)
     }
     assert_int_equal(pop_all(), 100);
     for (uint32_t i = 0; i < 100; i++) {
-        hr_fair_queue_end_flight(&queue, i, false);
+        hr_fair_queue_end_flight(&queue, i, true);
     }
 
     for (uint32_t i = 0; i < 100; i++) {
@@ -138,7 +138,7 @@ static void one_key_from_many_addresses_is_one_flow(void **state)
 static void arrive(const struct hr_fair_keys *keys, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        hr_fair_queue_count_arrival(&queue, keys);
+        hr_fair_queue_count_arrival(&queue, keys, 0);
     }
 }
 
@@ -161,6 +161,18 @@ static void a_large_customer_is_the_heaviest_only_after_a_flood(void **state)
     assert_true(hr_fair_queue_is_heaviest(&queue, &large));
 }
 
+static void an_earlier_flood_does_not_hide_the_next(void **state)
+{
+    (void)state;
+    const struct hr_fair_keys earlier = keys_of(7, 0), next = keys_of(8, 0);
+    arrive(&earlier, 100000);
+    for (uint32_t i = 0; i < 200; i++) {
+        hr_fair_queue_count_arrival(&queue, &next, 10 * HR_NS_PER_S);
+    }
+    assert_true(hr_fair_queue_is_heaviest(&queue, &next));
+    assert_false(hr_fair_queue_is_heaviest(&queue, &earlier));
+}
+
 /* Pushes, pops and expiries in any order lose no entry, and the oldest is always known. */
 static void every_entry_leaves_once(void **state)
 {
@@ -172,7 +184,7 @@ static void every_entry_leaves_once(void **state)
         const uint64_t push_percent = now >= 30000 ? 0 : now % 10000 < 5000 ? 70 : 30;
         if (queued_at[index] == 0 && hr_rng_chance(&rng, push_percent, 100)) {
             const struct hr_fair_keys keys = keys_of(hr_rng_below(&rng, 4), hr_rng_below(&rng, 5000));
-            hr_fair_queue_count_arrival(&queue, &keys);
+            hr_fair_queue_count_arrival(&queue, &keys, 0);
             hr_fair_queue_push(&queue, index, &keys, now);
             queued_at[index] = now;
         } else if (queue.count > 0 && hr_rng_chance(&rng, 1, 4)) {
@@ -203,6 +215,7 @@ int main(void)
         cmocka_unit_test_setup(a_flow_alone_has_no_bound_and_an_idle_one_starts_again, open_queue),
         cmocka_unit_test_setup(one_key_from_many_addresses_is_one_flow, open_queue),
         cmocka_unit_test_setup(a_large_customer_is_the_heaviest_only_after_a_flood, open_queue),
+        cmocka_unit_test_setup(an_earlier_flood_does_not_hide_the_next, open_queue),
         cmocka_unit_test_setup(every_entry_leaves_once, open_queue),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

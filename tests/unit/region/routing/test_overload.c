@@ -463,6 +463,30 @@ static void a_spent_key_among_others_does_not_fill_the_window(void **state)
     sim_close(sim);
 }
 
+/* A slow owner must not get more of the key's checks for being slow. But they are too few for a flood, so none is
+ * refused. */
+static void a_key_among_others_stays_bounded_while_its_checks_are_overdue(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region((struct sim_net){.delay_min = MS(60), .delay_max = MS(60)});
+    sim_set_min_deadline(sim, 0, HR_STRICT_DEADLINE_NS);
+    for (uint32_t i = 0; i < 20; i++) {
+        for (uint32_t k = 0; k < 10; k++) {
+            (void)sim_check(sim, 0, FLOODER, 1, false);
+        }
+        (void)check_as(sim, i);
+    }
+    const uint64_t sent_at_once = hr_router_counts(sim_router(sim, 0)).sent;
+    assert_in_range(sent_at_once, 20 + 8, 20 + 40);
+
+    sim_run(sim, MS(90));
+    assert_in_range(hr_router_counts(sim_router(sim, 0)).sent, sent_at_once + 1, sent_at_once + 2 * 40);
+
+    sim_run(sim, MS(300));
+    assert_none_refused(sim);
+    sim_close(sim);
+}
+
 /* These floods have several keys. The last request is not part of them. */
 #define FLOODERS 8U
 static const char *const requests[FLOODERS + 1] = {"user=0 ip=0", "user=1 ip=1", "user=2 ip=2",
@@ -567,7 +591,7 @@ static void a_refusal_after_a_silent_owner_marks_the_usage(void **state)
     struct sim *sim = open_region_of_two_limits();
     sim_set_net(sim, (struct sim_net){.delay_min = MS(5000), .delay_max = MS(5000)});
     for (uint32_t i = 0; i < WINDOW_MAX; i++) { /* peeks take all coordinators, and mark nothing */
-        (void)sim_check(sim, 0, requests[i % FLOODERS], 1, true);
+        (void)sim_check(sim, 0, requests[i * FLOODERS / WINDOW_MAX], 1, true);
     }
     sim_run(sim, MS(12));
     const uint32_t check = sim_check(sim, 0, requests[FLOODERS], 1, false);
@@ -589,7 +613,7 @@ static void a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end(
     struct sim *sim = open_region_of_two_limits();
     sim_set_net(sim, (struct sim_net){.delay_min = MS(5000), .delay_max = MS(5000)}); /* alive, but late */
     for (uint32_t i = 0; i < 2 * WINDOW_MAX; i++) {
-        (void)sim_check(sim, 0, requests[i % FLOODERS], 1, false);
+        (void)sim_check(sim, 0, requests[0], 1, false);
     }
     sim_run(sim, MS(35)); /* all have given up on the first owner, and half of them have a coordinator */
     sim_stall_next(sim, HR_CALL_DEFER_NS);
@@ -599,6 +623,7 @@ static void a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end(
         const struct sim_request *request = sim_request(sim, i);
         assert_true(request->is_answered && (!request->is_fault || request->is_overload));
     }
+    assert_true(hr_router_counts(sim_router(sim, 0)).overloaded > 0);
     sim_close(sim);
 }
 
@@ -783,6 +808,7 @@ int main(void)
         cmocka_unit_test(a_dead_owner_is_skipped_after_many_timeouts_until_it_is_heard),
         cmocka_unit_test(an_owner_is_never_skipped_if_the_fallback_would_deny),
         cmocka_unit_test(a_spent_key_among_others_does_not_fill_the_window),
+        cmocka_unit_test(a_key_among_others_stays_bounded_while_its_checks_are_overdue),
         cmocka_unit_test(other_keys_and_refunds_pass_a_flood_that_takes_all_coordinators),
         cmocka_unit_test(a_check_that_gets_no_coordinator_is_refused_and_a_refund_is_not),
         cmocka_unit_test(a_refusal_that_overtakes_a_second_call_marks_the_usage),
