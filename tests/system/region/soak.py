@@ -1,7 +1,8 @@
 """Two regions of three nodes under load and random faults, on links with 150 ms and 1 % loss.
 
-Every quota must have counted what was admitted, and memory, descriptors and the stores must stay flat. The
-decision log must stay within its rotation. After each kind of fault the callers pause, and the nodes must go idle.
+Every quota must have counted what was admitted. Memory, descriptors and the stores must stay flat while keys come and
+go (churn.py), and the decision log must stay within its rotation. After each kind of fault the callers pause, and the
+nodes must go idle.
 Faults that make counts inexact come last, and only idleness is judged after them."""
 import argparse
 import collections
@@ -13,6 +14,7 @@ import resource
 import threading
 import time
 
+import churn
 import cluster
 import idle
 import wan
@@ -24,7 +26,7 @@ LIMITS = f"""limits:
   - {{name: loose, key: [loose], quota: {QUOTA}/month, scope: global, cap: loose, on_unavailable: deny}}
   - {{name: strict, key: [strict], quota: {SMALL}/month, scope: global, on_unavailable: deny}}
   - {{name: brief, key: [brief], rate: 5/s, scope: global, cap: loose}}
-"""
+{churn.LIMITS}"""
 KINDS = ("regional", "loose", "strict")
 CUSTOMERS = range(100)
 OCCASIONAL = range(100, 200)  # these ask only before each fault, so that no request repairs their counters
@@ -47,8 +49,9 @@ SETTINGS = f"chaos: true\naudit: {{buffer: 1MiB, file_max: {LOG_FILE_MIB}MiB, fi
 class Load(threading.Thread):
     """One region's clients. A check without a clean answer may or may not have been counted."""
 
-    def __init__(self, nodes, dice):
+    def __init__(self, nodes, dice, repeats):
         super().__init__(daemon=True)
+        self.churn = churn.Churn(repeats, dice)
         self.nodes, self.dice, self.is_over = nodes, dice, threading.Event()
         self.is_paused = False
         self.admitted, self.unknown, self.denied = (collections.Counter() for _ in range(3))
@@ -60,6 +63,7 @@ class Load(threading.Thread):
             node = self.dice.choice(self.nodes)
             with contextlib.suppress(OSError):
                 self.ask_as_strangers(node)
+                self.churn.ask(node)
                 for kind in KINDS:
                     self.spend(node, kind)
 
@@ -222,7 +226,8 @@ def strict_miscounts(world, loads):
 
 
 def start_loads(world, dice):
-    loads = {name: Load(world.regions[name].nodes, random.Random(dice.random())) for name in world.names}
+    loads = {name: Load(world.regions[name].nodes, random.Random(dice.random()), repeats)
+             for name, repeats in zip(world.names, (3, 1), strict=True)}
     for load in loads.values():
         load.start()
     return loads
@@ -254,9 +259,12 @@ def soak(world, seconds, dice):
     assert_idle(world, loads, "all faults")
     stop_loads(loads)
     print(len(samples), "faults")
+    churns = [load.churn for load in loads.values()]
     with contextlib.suppress(AssertionError):  # the list below says what is wrong
         cluster.until("the last reports arrive", lambda: not any(miscounts(world, loads)))
-    return [*growth(samples), *bad_answers(loads), *miscounts(world, loads), *strict_miscounts(world, loads)]
+        cluster.until("the last keys are freed", lambda: not any(churn.leftovers(world.all, churns)), idle.PATIENCE_S)
+    return [*growth(samples), *churn.unused_limits(churns), *churn.leftovers(world.all, churns), *bad_answers(loads),
+            *miscounts(world, loads), *strict_miscounts(world, loads)]
 
 
 def assert_idle_after_inexact_faults(world, dice):
@@ -277,7 +285,7 @@ def main():
     options = parser.parse_args()
     wan.require_root()
     print("seed", options.seed)
-    with wan.World(os.path.abspath(options.build), LIMITS, 3, FAR, SETTINGS) as world:
+    with wan.World(os.path.abspath(options.build), LIMITS, 3, FAR, SETTINGS, counters="100k") as world:
         world.start().await_links()
         dice = random.Random(options.seed)
         wrong = soak(world, options.seconds, dice)
