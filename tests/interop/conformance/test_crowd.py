@@ -48,6 +48,13 @@ class Crowd(unittest.TestCase):
             key = suite.new_key()
             self.assertEqual([status(server, key) for _ in range(2)], [200, 429], server.name)
 
+    def test_middleware_without_tls_lets_nothing_pass(self):
+        node = scenarios.start_region(self.stack, "one").nodes[0]
+        options = {"nodes": [node.address], "token": node.token("check")}
+        for server in servers.start(self.stack, self.names, options | OPTIONS):
+            with self.subTest(server.name):
+                self.assertEqual([status(server, suite.new_key()) for _ in range(2)], [500, 500])
+
 
 if __name__ == "__main__":
     suite.main()
