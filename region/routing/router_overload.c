@@ -278,13 +278,17 @@ bool hr_router_may_unblock(const struct hr_router *router, uint32_t promised)
 
 /* --- time --- */
 
+static bool is_oldest_of_flood(const struct hr_router *router)
+{
+    return !hr_heavy_share_is_whole(&router->heavy_share) &&
+           hr_fair_queue_is_entry_heaviest(&router->queue, router->queue.oldest);
+}
+
 /* While the heaviest keys are refused on arrival, their queued checks do not stay for long either. */
 static hr_ns oldest_expires_at(const struct hr_router *router)
 {
-    const struct hr_fair_queue *queue = &router->queue;
-    const hr_ns queued_at = hr_fair_queue_oldest_at(queue);
-    const bool is_shed = router->refused_at >= queued_at && !hr_heavy_share_is_whole(&router->heavy_share) &&
-                         hr_fair_queue_is_entry_heaviest(queue, queue->oldest);
+    const hr_ns queued_at = hr_fair_queue_oldest_at(&router->queue);
+    const bool is_shed = router->refused_at >= queued_at && is_oldest_of_flood(router);
     return queued_at + (is_shed ? long_wait_ns(router) : queued_ns_max(router));
 }
 
@@ -314,11 +318,11 @@ static void free_overdue_places(struct hr_router *router, hr_ns now)
     }
 }
 
-/* While the window has room and there is no flood, the oldest check waits only for its flow's slow start. Its owner is
- * then silent or waits for a disk, which is no reason to refuse it. */
+/* While the window has room, the oldest check waits only for its flow's slow start. Its owner is then silent or waits
+ * for a disk, which is no reason to refuse it unless its key is flooding. */
 static void expire_oldest(struct hr_router *router, hr_ns now)
 {
-    if (hr_call_window_has_room(&router->window) && hr_heavy_share_is_whole(&router->heavy_share)) {
+    if (hr_call_window_has_room(&router->window) && !is_oldest_of_flood(router)) {
         hr_fair_queue_lift_oldest_bound(&router->queue);
         hr_router_begin_queued(router);
         return;

@@ -661,6 +661,28 @@ static void a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all(voi
     sim_close(sim);
 }
 
+/* Its admissions come after its checks are overdue, too late to lift its bound. */
+static void a_burst_with_slow_answers_is_not_refused_for_the_flood_of_another_key(void **state)
+{
+    (void)state;
+    struct sim *sim = open_region((struct sim_net){.delay_min = MS(30), .delay_max = MS(30)});
+    uint32_t of_flooder, of_others, burst[50];
+    sim_set_min_deadline(sim, 0, HR_STRICT_DEADLINE_NS);
+    sim_set_read_wait(sim, 0, MS(50));
+    count_refusals(sim, &of_flooder, &of_others);
+    assert_true(of_flooder > 0);
+    sim_run(sim, MS(100)); /* the window empties */
+    for (uint32_t i = 0; i < 50; i++) {
+        burst[i] = sim_check(sim, 0, "user=honest", 1, false);
+        (void)check_as(sim, i); /* a key that is alone has no bound */
+    }
+    sim_run(sim, MS(200));
+    for (uint32_t i = 0; i < 50; i++) {
+        assert_true(is_admitted_exactly(sim_request(sim, burst[i])));
+    }
+    sim_close(sim);
+}
+
 static void a_busy_worker_keeps_the_places_of_a_window_that_has_shrunk(void **state)
 {
     (void)state;
@@ -815,6 +837,7 @@ int main(void)
         cmocka_unit_test(a_refusal_after_a_silent_owner_marks_the_usage),
         cmocka_unit_test(a_check_that_falls_back_without_a_coordinator_is_refused_in_the_end),
         cmocka_unit_test(a_backlog_of_unread_requests_sheds_the_heaviest_key_and_then_all),
+        cmocka_unit_test(a_burst_with_slow_answers_is_not_refused_for_the_flood_of_another_key),
         cmocka_unit_test(a_busy_worker_keeps_the_places_of_a_window_that_has_shrunk),
         cmocka_unit_test(a_window_that_has_shrunk_refuses_no_key_for_a_dead_owner_while_it_has_room),
         cmocka_unit_test(a_dead_second_owner_is_no_overload),
