@@ -8,6 +8,7 @@ import scrape
 
 KEYS, KEY_LIFE_S = 4, 2  # of each limit at a time
 FEW_KEYS = 50
+ID_TTL_MS = 3000  # as the client libraries send it
 NODES_WITH_A_COUNTER = 4  # its owner and its standby, in each region
 
 ALGORITHMS = {
@@ -33,6 +34,13 @@ LIMITS = "".join(f"  - {{name: {name}, key: [{name}], {fields}}}\n" for name, fi
 NEVER_FREED = ("strict_sliding", "strict_slots")
 # These counters outlive the soak, so they get fewer keys.
 HOURLY = tuple(f"{scope}_hourly" for scope in SCOPES)
+UNDONE_FIELDS = ("released", "refunded")
+# No key that lasts has an entry in these.
+EMPTIED_POOLS = ("leases", "log_blocks", "replies", "reply_bytes")
+
+
+def new_id():
+    return {"id": secrets.token_hex(8), "id_ttl_ms": ID_TTL_MS}
 
 
 def keys_now(limit):
@@ -50,6 +58,7 @@ class Churn:
     def __init__(self, repeats, dice):
         self.repeats, self.dice = repeats, dice
         self.admitted, self.denied = collections.Counter(), collections.Counter()
+        self.undone = collections.Counter()  # the true answers to releases and refunds
         self.lasting_keys = collections.defaultdict(set)
 
     def ask(self, node):
@@ -58,22 +67,23 @@ class Churn:
             if limit in HOURLY + NEVER_FREED:
                 self.lasting_keys[limit].add(key)
         with contextlib.closing(node.client()) as client:
-            answers = client.ask_all([("check", {"attributes": {limit: key, "retry": "again"},
-                                                 "id": secrets.token_hex(8)}) for limit, key in asked])
+            answers = client.ask_all([("check", {"attributes": {limit: key, "retry": "again"}} | new_id())
+                                      for limit, key in asked])
             sequels = []
             for (limit, key), answer in zip(asked, answers, strict=True):
                 if isinstance(answer, dict):
                     (self.admitted if answer["allowed"] else self.denied)[limit] += 1
                     sequels += self.sequels(limit, key, answer)
-            client.ask_all(sequels)
+            for answer in client.ask_all(sequels):
+                if isinstance(answer, dict):
+                    self.undone.update(field for field in UNDONE_FIELDS if answer.get(field))
 
     def sequels(self, limit, key, answer):
         """Half of the leases are released, and the others expire. Half of the other admissions are refunded."""
         if not answer["allowed"] or self.dice.random() < 0.5:
             return []
-        if "lease" in answer:
-            return [("release", {"lease": answer["lease"]})]
-        return [("refund", {"attributes": {limit: key}, "cost": 1, "id": secrets.token_hex(8)})]
+        releases = [("release", {"lease": row["lease"]}) for row in answer.get("limits", ()) if "lease" in row]
+        return releases or [("refund", {"attributes": {limit: key}, "cost": 1} | new_id())]
 
 
 def unused_limits(churns):
@@ -83,6 +93,9 @@ def unused_limits(churns):
         print(f"{limit}: {admitted} admitted, {denied} denied")
         if admitted == 0 or denied == 0:
             yield f"{limit} has admitted {admitted} and denied {denied}"
+    for field in UNDONE_FIELDS:
+        if not all(churn.undone[field] for churn in churns):
+            yield f"a region has {field} nothing"
 
 
 def leftovers(nodes, churns):
@@ -96,8 +109,9 @@ def leftovers(nodes, churns):
             yield f"{limit} has {counters:.0f} counters, and at most {allowed} should be left"
     for node in nodes:
         status = node.ask("status")
-        for pool in "leases", "log_blocks":
-            if status[pool] > 0:
-                yield f"{node.region} {node.name} has {status[pool]} {pool}"
+        used = {pool["name"]: pool["used"] for pool in status["memory"]["pools"]}
+        for pool in EMPTIED_POOLS:
+            if used[pool] > 0:
+                yield f"{node.region} {node.name} has {used[pool]} {pool}"
         if status["memory"]["refused"] + status["memory"]["evicted"] > 0:
             yield f"{node.region} {node.name} has run out of memory: {status['memory']}"
