@@ -18,6 +18,8 @@ class Relays:
     def __init__(self):
         self.sockets, self.hung = [], set()
         self.fault = self.refusal = self.last_node = None
+        self.spared = 0
+        """So many calls pass before the refusal."""
         self.sent = collections.Counter()
         """How often the client has sent each method."""
 
@@ -35,9 +37,9 @@ class Relays:
         else:
             self.fault = fault
 
-    def refuse(self, error):
+    def refuse(self, error, after=0):
         self.assert_struck()
-        self.refusal = error
+        self.refusal, self.spared = error, after
 
     def assert_struck(self):
         assert not (self.fault or self.refusal), f"no request has met {self.fault or self.refusal}"
@@ -57,7 +59,9 @@ class Relays:
         try:
             for data, msgid, method in requests_of(client):
                 self.sent[method] += 1
-                if method in CHARGING:
+                if method in CHARGING and self.spared:
+                    self.spared -= 1
+                elif method in CHARGING:
                     fault, refusal, self.fault, self.refusal = self.fault, self.refusal, None, None
                     self.last_node = relay[1].name
                     if fault == "hang":

@@ -43,7 +43,7 @@ class Answers(unittest.TestCase):
                         self.assertEqual({limit: suite.used(site.node, limit, attributes) for limit in step["used"]},
                                          step["used"])
                     elif "refuse" in step:
-                        site.relays.refuse(step["refuse"])
+                        site.relays.refuse(step["refuse"], step.get("after", 0))
                     elif "spend" in step:
                         for limit, cost in step["spend"].items():
                             site.node.ask("check", attributes={"api_key": key, "host": scenario["host"]},

@@ -205,7 +205,7 @@ func overlap(a, b []string) bool {
 }
 
 // sameCounters reports whether these limits use an attribute that is new in q or has changed. If so, it returns those
-// whose key has none of them.
+// whose key has none of them. Only a node's answer shows that a counter is the same: without one, they all differ.
 func (g *Gate) sameCounters(ctx context.Context, limits []string, earlier, q *question) (same []headroom.Limit, differs bool) {
 	rest := question{attributes: maps.Clone(earlier.attributes), invalid: map[string]string{}, paths: earlier.paths}
 	for name := range q.attributes {
@@ -220,8 +220,8 @@ func (g *Gate) sameCounters(ctx context.Context, limits []string, earlier, q *qu
 	if rest.invalid["path"] != "" {
 		rest.paths = paths{}
 	}
-	if _, err := g.probe(ctx, &rest, headroom.Limits(limits...)); !errors.Is(err, headroom.ErrInvalidArgument) {
-		return nil, false
+	if peek, err := g.probe(ctx, &rest, headroom.Limits(limits...)); !errors.Is(err, headroom.ErrInvalidArgument) {
+		return nil, err != nil || peek.Failure != nil || peek.Reason == headroom.ReasonFull
 	}
 	rest.invalid = nil
 	peek, _ := g.probe(ctx, &rest, headroom.Limits(limits...))

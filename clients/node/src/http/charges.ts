@@ -5,7 +5,7 @@
 
 import type { IncomingMessage } from "node:http";
 import type { Decision, Limit } from "../decision.js";
-import { hasCode } from "../errors.js";
+import { hasCode, HeadroomError } from "../errors.js";
 import type { Fields } from "../rpc/shape.js";
 import type { Answer, Session } from "../session.js";
 
@@ -64,6 +64,12 @@ function orRefusal(error: unknown): undefined {
   if (!hasCode(error, "INVALID_ARGUMENT")) throw error;
 }
 
+/** For a peek whose error must not end the request. */
+function orError(error: unknown): Partial<Answer> {
+  if (error instanceof HeadroomError) return { error };
+  throw error;
+}
+
 function asPaid({ decision }: Answer): Answer {
   const admission = { allowed: true, retryAfterMs: 0, delayMs: 0, decidedBy: undefined, warning: false, limits: [] };
   return { decision: { ...decision, ...admission } };
@@ -77,7 +83,10 @@ async function unlessPaidLimitsSuffice(session: Session, params: Fields, answer:
   return paid?.decision.allowed && !paid.error ? asPaid(paid) : answer;
 }
 
-/** Undefined if these limits use no attribute that is new or has changed. Else those whose key has none of them. */
+/**
+ * Undefined if these limits use no attribute that is new or has changed. Else those whose key has none of them.
+ * Only a node's answer shows that a counter is the same: without one, the list is empty.
+ */
 async function sameCounters(session: Session, limits: string[], earlier: Fields, params: Fields) {
   const [before, now] = [earlier, params].map(valuesOf);
   const changed = Object.keys(now).filter((name) => !(name in before) || String(before[name]) !== String(now[name]));
@@ -86,8 +95,10 @@ async function sameCounters(session: Session, limits: string[], earlier: Fields,
   const paths = changed.includes("path") ? {} : pathsOf(earlier);
   const rest = { attributes: Object.fromEntries(kept), ...paths, limits };
   const invalid_attributes = Object.fromEntries(changed.map((name) => [name, "it has changed"]));
-  if (await peek(session, { ...rest, invalid_attributes }).catch(orRefusal)) return undefined;
-  return (await peek(session, rest).catch(orRefusal))?.decision.limits.map(({ name }) => name) ?? [];
+  const { error } = await peek(session, { ...rest, invalid_attributes }).catch(orError);
+  if (error === undefined) return undefined;
+  if (error.code !== "INVALID_ARGUMENT") return [];
+  return (await peek(session, rest).catch(orError)).decision?.limits.map(({ name }) => name) ?? [];
 }
 
 export class Charges {

@@ -128,14 +128,16 @@ def subject(params: Params) -> Params:
 
 
 def _same_counters(core: Failover, limits: list[str], earlier: Params, params: Params) -> Steps[set[str] | None]:
-    """None if these limits use no attribute that is new or has changed. Else those whose key has none of them."""
+    """None if these limits use no attribute that is new or has changed. Else those whose key has none of them.
+    Only a node's answer shows that a counter is the same: without one, the set is empty."""
     before, now = _values(earlier), _values(params)
     if not (changed := {name: "it has changed" for name, value in now.items() if before.get(name) != value}):
         return None
     rest = {"attributes": {name: value for name, value in earlier["attributes"].items() if name not in changed},
             "full_path": None if "path" in changed else earlier.get("full_path"), "limits": limits}
-    if not isinstance((yield from _peek(core, rest, invalid_attributes=changed)).error, InvalidArgument):
-        return None
+    error = (yield from _peek(core, rest, invalid_attributes=changed)).error
+    if not isinstance(error, InvalidArgument):
+        return None if error is None else set()
     peek = yield from _peek(core, rest)
     return set() if peek.decision is None else {row.name for row in peek.decision.limits}
 
