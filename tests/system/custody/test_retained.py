@@ -111,7 +111,7 @@ class Retained(case.Case):
         quotas.start(region)
         self.assertEqual(admitted(), 3500)
         quotas.await_stored(region.nodes)
-        holder = max(region.nodes, key=lambda node: node.ask("status")["counters"])
+        holder = max(region.nodes, key=lambda node: node.ask("status")["decisions"])
         for node in region.nodes:
             node.kill()
         holder.write(workers=4)
