@@ -30,7 +30,7 @@ CURVE = (0.1, 0.25, 0.5, 1, 2, 3, 5, 10)
 SPENT_PART = 0.01  # of each load is for the spent keys of each plan
 DELAY_MS = 2
 WARM_S, CAPACITY_S, COLD_S = 2, 1, 1
-LOADS_MAX = 48  # of one kind; all use the same spent keys
+LOADS_PER_ROUND_MAX = 12
 OPTIONAL_LOADS_MAX = 3  # for a figure without a requirement
 CRASHES, CRASH_AT_S, CRASH_S = 3, 1, 6
 PIPELINED_AIM = 0.95
@@ -276,7 +276,7 @@ def run_case(options: argparse.Namespace, case: Case) -> Runs:
             spent = region.spend()
             flooder = dataclasses.replace(spent[0], keys=1, part=1 - options.honest / FLOOD - len(spent) * SPENT_PART)
             groups = with_spent(spent, flooder) if has_flooder else with_spent(spent)
-            loads_max = LOADS_MAX if case.is_required() and times == FLOOD else OPTIONAL_LOADS_MAX
+            loads_max = rounds * LOADS_PER_ROUND_MAX if case.is_required() and times == FLOOD else OPTIONAL_LOADS_MAX
             return run_floods(rounds, loads_max, lambda: run_flood(trial, region, case, what, times, groups))
 
         rounds = options.rounds if case.is_required() else 1
@@ -368,7 +368,7 @@ def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("build", type=pathlib.Path)
     parser.add_argument("--only", action="append", choices=NAMES)
-    parser.add_argument("--rounds", type=int, default=7, help="the steady loads on which a figure rests")
+    parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=2, help="of each load")
     parser.add_argument("--honest", type=float, default=0.5, help="the honest load beside one key, in capacities")
     parser.add_argument("--nginx-core", type=float, default=0.2, help="the part of their core for nodes behind nginx")
@@ -384,8 +384,8 @@ def parse() -> argparse.Namespace:
     if not (0 < options.nginx_core <= 1 and 0 < options.honest <= 1 and options.rounds > 0):
         parser.error("--nginx-core and --honest must be above 0 and at most 1, and --rounds at least 1")
     load_s = WARM_S + CAPACITY_S + COLD_S + options.seconds
-    if options.seconds <= 0 or LOADS_MAX * load_s > flood_lab.REFILL_S:
-        parser.error("--seconds must be above 0; with such long loads, spent keys would refill")
+    if options.seconds <= 0 or options.rounds * LOADS_PER_ROUND_MAX * load_s > flood_lab.REFILL_S:
+        parser.error("--seconds must be above 0; with so many or so long rounds, spent keys would refill")
     options.build = options.build.resolve()
     options.nodes = options.nodes or options.build
     options.chart = CHART if options.publish else options.chart or options.build / "flood.svg"
