@@ -69,11 +69,16 @@ static int64_t own_ahead_ns(struct hr_now now)
     return hr_clamp_time(now.wall.ns) - now.steady;
 }
 
-/* Lists this node's clock first. Nodes that are neither live nor in the map do not count. Returns the earliest time
- * that a serving peer goes by, or INT64_MAX. */
-static int64_t list_clocks(const struct hr_clocks *clocks, struct hr_now now, struct hr_clock_readings *ret_readings)
+/* The earliest time that a serving peer goes by. A message takes time, so it lies in a range. */
+struct peers_time {
+    int64_t least_ns, most_ns; /* INT64_MAX: unknown */
+};
+
+/* Lists this node's clock first. Nodes that are neither live nor in the map do not count. */
+static struct peers_time list_clocks(const struct hr_clocks *clocks, struct hr_now now,
+                                     struct hr_clock_readings *ret_readings)
 {
-    int64_t common_ns = INT64_MAX;
+    struct peers_time peers = {INT64_MAX, INT64_MAX};
     ret_readings->least_ns[0] = ret_readings->most_ns[0] = own_ahead_ns(now);
     ret_readings->known = ret_readings->all = 1;
     for (uint32_t i = 0; i < clocks->view->peer_count; i++) {
@@ -87,11 +92,12 @@ static int64_t list_clocks(const struct hr_clocks *clocks, struct hr_now now, st
                 clocks->discovery->has_served ? clock->most_ns : clock->least_ns;
             ret_readings->least_ns[ret_readings->known++] = clock->least_ns;
             if (clock->has_common) {
-                common_ns = hr_min(common_ns, clock->common_ns);
+                peers.least_ns = hr_min(peers.least_ns, clock->common_least_ns);
+                peers.most_ns = hr_min(peers.most_ns, clock->common_most_ns);
             }
         }
     }
-    return common_ns;
+    return peers;
 }
 
 /* How far this node's clock is from the region's time, if it is far off. Otherwise, unless a majority is near that
@@ -138,7 +144,7 @@ static void tell_limiters(const struct hr_clocks *clocks, struct hr_now now)
     }
 }
 
-/* `common_ns` is as list_clocks returns it. */
+/* `common_ns` is the least of `struct peers_time`. */
 static void update_agreed(struct hr_clocks *clocks, const struct hr_clock_readings *readings, int64_t common_ns,
                           struct hr_now now)
 {
@@ -174,14 +180,17 @@ static bool are_close(int64_t a_ns, int64_t b_ns, hr_ns now)
     return hr_max(apart_ns, -apart_ns) <= HR_CLOCK_STEP_NS;
 }
 
-/* If the peers already go by the time of the clocks, only this node is off, as after its machine was frozen. */
-static bool is_step_confirmed(const struct hr_clocks *clocks, int64_t common_ns, hr_ns now)
+/* If the peers already go by the time of the clocks, only this node is off, as after its machine was frozen.
+ * Both ends of the range must show that, because a delayed message looks like a peer that has stepped back. */
+static bool is_step_confirmed(const struct hr_clocks *clocks, struct peers_time peers, hr_ns now)
 {
     if (hr_defect(STEP_HOLD_ENDS) && clocks->hold.since != 0 && now - clocks->hold.since > HR_NS_PER_S) {
         return true;
     }
-    return (common_ns != INT64_MAX && are_close(common_ns, clocks->agreed.ahead_ns, now)) ||
-           hr_remote_clocks_confirm(&clocks->remote, clocks->agreed.ahead_ns, now);
+    const int64_t agreed_ns = clocks->agreed.ahead_ns;
+    const bool have_peers_followed = peers.most_ns != INT64_MAX && are_close(peers.least_ns, agreed_ns, now) &&
+                                     are_close(peers.most_ns, agreed_ns, now);
+    return have_peers_followed || hr_remote_clocks_confirm(&clocks->remote, agreed_ns, now);
 }
 
 static void hold_step(struct hr_clocks *clocks, hr_ns now)
@@ -207,16 +216,16 @@ static void follow_clocks(struct hr_clocks *clocks, hr_ns now)
 }
 
 /* The region's time follows its clocks, unless they have stepped and that is not confirmed yet. */
-static void update_wall(struct hr_clocks *clocks, int64_t common_ns, hr_ns now)
+static void update_wall(struct hr_clocks *clocks, struct peers_time peers, hr_ns now)
 {
-    if (!clocks->discovery->has_served && common_ns != INT64_MAX) {
-        clocks->wall.ahead_ns = common_ns; /* the peers may be holding a step */
+    if (!clocks->discovery->has_served && peers.least_ns != INT64_MAX) {
+        clocks->wall.ahead_ns = peers.least_ns; /* the peers may be holding a step */
         clocks->has_time = true;
     }
     const bool is_guarded =
         clocks->has_time && hr_remote_clocks_can_confirm(&clocks->remote) && !hr_defect(NO_CLOCK_HOLD);
     const bool is_held = is_guarded && !are_close(clocks->agreed.ahead_ns, clocks->wall.ahead_ns, now) &&
-                         !is_step_confirmed(clocks, common_ns, now);
+                         !is_step_confirmed(clocks, peers, now);
     if (is_held) {
         hold_step(clocks, now);
     } else {
@@ -239,9 +248,9 @@ static void forget_undone_step(struct hr_clocks *clocks, const struct hr_clock_r
 void hr_clocks_weigh(struct hr_clocks *clocks, struct hr_now now)
 {
     struct hr_clock_readings readings;
-    const int64_t common_ns = list_clocks(clocks, now, &readings);
-    update_agreed(clocks, &readings, common_ns, now);
-    update_wall(clocks, common_ns, now.steady);
+    const struct peers_time peers = list_clocks(clocks, now, &readings);
+    update_agreed(clocks, &readings, peers.least_ns, now);
+    update_wall(clocks, peers, now.steady);
     forget_undone_step(clocks, &readings, now.steady);
     clocks->doubt = doubt_of(&readings, clocks->agreed.ahead_ns, now.steady);
     tell_limiters(clocks, now);
@@ -300,6 +309,7 @@ void hr_clocks_receive(struct hr_clocks *clocks, const struct hr_peer *peer, str
     clock->least_ns = message.own.ns - arrived_at;
     clock->most_ns = sent_after < 0 ? INT64_MAX : message.own.ns - hr_min(sent_after, arrived_at);
     clock->has_common = message.has_common;
-    clock->common_ns = message.common.ns - arrived_at;
+    clock->common_least_ns = message.common.ns - arrived_at;
+    clock->common_most_ns = sent_after < 0 ? INT64_MAX : message.common.ns - hr_min(sent_after, arrived_at);
     hr_clocks_weigh(clocks, now);
 }

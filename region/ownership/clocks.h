@@ -74,8 +74,9 @@ struct hr_clocks {
     struct hr_remote_clocks remote;
     struct hr_clock_doubt doubt;
     struct hr_peer_clock {
-        hr_ns valid_until; /* of what follows; 0: nothing was heard */
-        int64_t least_ns, most_ns, common_ns;
+        hr_ns valid_until;                       /* of what follows; 0: nothing was heard */
+        int64_t least_ns, most_ns;               /* its wall clock */
+        int64_t common_least_ns, common_most_ns; /* the time that it goes by, if has_common */
         bool has_common;
         int64_t told_ns; /* this node's clock, as last sent to the peer */
         hr_ns send_at;   /* when the next message to the peer is due */
