@@ -98,7 +98,7 @@ MODES = (
     Mode("moving", ("--loose", *samples("moving", "moving")), regions=(2, 2, 3), nodes=(2, 3), rps=(100, 200),
          seconds=(60, 90), faults=("whole-regions", "whole-regions,power-loss", "all"), workload="moving",
          more="--keys 200"),
-    Mode("overload", samples("overload"), nodes=(2, 3, 3), rps=(100, 200, 1000), seconds=(30, 40),
+    Mode("overload", samples("overload", "overload-quota"), nodes=(2, 3, 3), rps=(100, 200, 1000), seconds=(30, 40),
          faults=("overload", "overload", "overload,crash,pause,disk-slow"), workload="customers", more="--keys 200"),
     Mode("heavy-keys", samples("overload"), nodes=(2, 3, 3), rps=(200, 1000), seconds=(30,), faults=("overload",),
          more="--keys 10"),
