@@ -202,6 +202,9 @@ class Flooded(Case):
     def setUp(self) -> None:
         super().setUp()
         self.prints("init", "prod", f"eu={self.hosts(1)}", "--data", "data")
+        # With one limit, a release build decides checks faster than one thread can send them, and is not flooded.
+        limits = "".join(f"  - {{name: l{i}, key: [api_key], rate: 1000/s}}\n" for i in range(16))
+        self.write("prod/nodes/eu-1/limits.yaml", "limits:\n" + limits)
 
     def check_flood(self) -> None:
         def kinds() -> list[str]:
@@ -212,7 +215,7 @@ class Flooded(Case):
         self.assertNotIn("overloaded", kinds())
         flood = self.enterContext(subprocess.Popen(
             [cli.HEADROOM, "bench", "--profile", self.path("eu-1/client"), "--connections", "500", "--pipeline", "1024",
-             "--keys", "10000", "--detail", "on", "--seconds", "20"]))
+             "--keys", "10000", "--seconds", "20"]))
         self.addCleanup(flood.kill)
         self.assertIn("overloaded", self.until(kinds, lambda found: "overloaded" in found or flood.poll() is not None))
 
