@@ -149,7 +149,7 @@ void hr_swim_set_seeds(struct hr_swim *swim, const struct hr_span *seeds, uint32
             memcpy(swim->seeds[swim->seed_count++], seeds[i].at, seeds[i].bytes);
         }
     }
-    swim->retry_at = 0;
+    swim->has_new_seeds = true;
 }
 
 static void copy_regions(struct hr_swim *swim, const struct hr_swim_config *config)

@@ -175,8 +175,9 @@ void hr_swim_step_exchange(struct hr_swim *swim, hr_ns now)
         swim->exchange_at = INT64_MAX;
         return;
     }
-    if (now >= swim->retry_at) {
+    if (now >= swim->retry_at || swim->has_new_seeds) {
         hr_ns retry_ns = swim->timings.retry_interval_ns;
+        swim->has_new_seeds = false;
         try_seeds(swim);
         try_dead(swim);
         if (!swim->has_contact) {

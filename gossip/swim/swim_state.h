@@ -72,10 +72,12 @@ struct hr_swim {
     uint32_t retry_cursor; /* the member after the last dead one that was tried */
     bool has_begun, has_contact, is_usurped, is_outlived;
     char usurper[HR_MEMBER_ADDRESS_BYTES_MAX + 1];
-    hr_ns retry_at, exchange_at, exchange_wait_ns, deadline;
+    hr_ns retry_at, exchange_at, exchange_wait_ns;
+    hr_ns deadline; /* a real time, never 0 for "now": a tick after it takes the difference for a pause */
     struct hr_swim_event events[HR_SWIM_EVENTS_MAX];
     uint32_t event_first, event_count;
     struct hr_swim_counts counts;
+    bool has_new_seeds; /* the next tick contacts them */
     uint32_t seed_count;
     char seeds[HR_SWIM_SEEDS_MAX][HR_MEMBER_ADDRESS_BYTES_MAX + 1];
     uint32_t region_count;

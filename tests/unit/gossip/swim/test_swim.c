@@ -176,6 +176,28 @@ static void a_crash_is_found_in_time(void **state)
     }
 }
 
+/* The name of a seed gets other addresses, and a message arrives before the next tick. */
+static void a_crash_is_found_in_time_after_the_seeds_have_changed(void **state)
+{
+    (void)state;
+    struct gossip_net *net = agreed(1, 2, 1);
+    gossip_net_run(net, 5 * S);
+    uint8_t body[32];
+    struct hr_le_writer writer = hr_le_writer_of(body, sizeof(body));
+    hr_swim_write_head(&writer, &(struct hr_swim_head){.type = HR_SWIM_NEWS});
+    hr_le_write_u16(&writer, 0);
+    const struct hr_members *sender = hr_swim_members(net->nodes[0].swim);
+    const struct hr_span seed = hr_span_of(net->nodes[0].address);
+
+    hr_swim_set_seeds(net->nodes[1].swim, &seed, 1);
+    hr_swim_receive(net->nodes[1].swim, sender->all[sender->self].id, (struct hr_span){(const char *)body, writer.used},
+                    gossip_net_clock(net, 1));
+    assert_int_equal(hr_swim_counts(net->nodes[1].swim).malformed, 0);
+    gossip_net_crash(net, 0);
+    assert_in_range(time_to_detect(net, 0), 0, 1600 * MS);
+    gossip_net_free(net);
+}
+
 /* Pings that nobody waits for, from one node to another: so a suspect is questioned. */
 struct questions {
     uint32_t from, to, count;
@@ -861,6 +883,7 @@ int main(void)
         cmocka_unit_test(a_chain_of_seeds_is_enough_to_join),
         cmocka_unit_test(a_node_has_contact_once_another_has_answered),
         cmocka_unit_test(a_crash_is_found_in_time),
+        cmocka_unit_test(a_crash_is_found_in_time_after_the_seeds_have_changed),
         cmocka_unit_test(a_suspect_is_questioned_again_and_again),
         cmocka_unit_test(far_members_are_told_apart_from_near_ones),
         cmocka_unit_test(nobody_who_boots_is_declared_dead_for_a_tenth_of_lost_packets),
