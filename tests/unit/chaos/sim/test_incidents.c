@@ -176,11 +176,12 @@ static void a_node_that_is_away_for_an_hour_by_the_clocks_is_a_loss(void **state
         figures_lost("15s 10s pause eu-1\n17s 10s step-wall eu 7200000\n22s 100ms stop eu-2\n22s 100ms stop eu-3") > 0);
 }
 
-/* The judge accepts a mark of loss after a retirement, since a counter that is new meanwhile may get one. */
+/* The judge accepts a mark of loss after a retirement, since a counter that is new meanwhile may get one. The other
+ * region runs alone only once the retirement is rolled out, which takes over 20 s. */
 static void a_retired_region_that_returns_leaves_the_usage_exact(void **state)
 {
     (void)state;
-    const struct result result = run_cluster(1, (struct hr_sim_shape){2, 2}, LOOSE, "10s 20s retire us");
+    const struct result result = run_cluster(1, (struct hr_sim_shape){2, 2}, LOOSE, "5s 35s retire us");
     assert_true(result.usage.classes[HR_ACCURACY_EXACT].figures > 0);
     assert_int_equal(result.usage.classes[HR_ACCURACY_LOSS].figures, 0);
 }
