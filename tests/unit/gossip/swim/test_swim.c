@@ -176,6 +176,23 @@ static void a_crash_is_found_in_time(void **state)
     }
 }
 
+/* A node that has contact retries its seeds only every 3 s. The trials cover that interval. */
+static void new_seeds_are_contacted_at_the_next_tick(void **state)
+{
+    (void)state;
+    for (hr_ns wait_ns = 5 * S; wait_ns < 8 * S; wait_ns += S) {
+        struct gossip_net *net = agreed(1, 2, 1);
+        const uint32_t newcomer = gossip_net_add(net, "eu", "newcomer");
+        gossip_net_start(net, newcomer);
+        gossip_net_run(net, wait_ns);
+        const struct hr_span seed = hr_span_of(net->nodes[newcomer].address);
+        hr_swim_set_seeds(net->nodes[1].swim, &seed, 1);
+        struct pair pair = {newcomer, 1, HR_MEMBER_ALIVE};
+        assert_in_range(gossip_net_run_until(net, is_viewed, &pair, 5 * S), 1, 300 * MS);
+        gossip_net_free(net);
+    }
+}
+
 /* The name of a seed gets other addresses, and a message arrives before the next tick. */
 static void a_crash_is_found_in_time_after_the_seeds_have_changed(void **state)
 {
@@ -883,6 +900,7 @@ int main(void)
         cmocka_unit_test(a_chain_of_seeds_is_enough_to_join),
         cmocka_unit_test(a_node_has_contact_once_another_has_answered),
         cmocka_unit_test(a_crash_is_found_in_time),
+        cmocka_unit_test(new_seeds_are_contacted_at_the_next_tick),
         cmocka_unit_test(a_crash_is_found_in_time_after_the_seeds_have_changed),
         cmocka_unit_test(a_suspect_is_questioned_again_and_again),
         cmocka_unit_test(far_members_are_told_apart_from_near_ones),
