@@ -98,7 +98,7 @@ static void write_numbers(struct hr_json *json)
     hr_json_millionths(json, NULL, -50000);
     hr_json_millionths(json, NULL, 2000000);
     hr_json_real(json, NULL, 1.5, 3);
-    hr_json_real(json, NULL, NAN, 0);
+    hr_json_real(json, NULL, (double)NAN, 0);
     hr_json_end_array(json);
 }
 
