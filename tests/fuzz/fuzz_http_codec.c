@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/minmax.h"
+#include "node/door/envoy/config/config.h"
 #include "node/door/http/codec.h"
 #include "rpc/api/params.h"
 #include "rpc/api/reply.h"
@@ -113,10 +114,18 @@ static bool is_node_ready(struct hr_channel *channel)
     return true;
 }
 
+/* A node always has Envoy's config tree, which /json reads. */
 static const void *shared(struct hr_channel *channel, enum hr_door door)
 {
-    (void)channel, (void)door;
-    return NULL;
+    static const char text[] = "domain: d\ndescriptors: [{key: k, rate_limit: {unit: hour, requests_per_unit: 3}}]\n";
+    static struct hr_envoy_tree *tree;
+    struct hr_problem problem;
+    require(door == HR_DOOR_GRPC);
+    if (tree == NULL) {
+        tree = hr_envoy_tree_new();
+        require(tree != NULL && hr_envoy_file_parse(tree, &channel->config->envoy, HR_SPAN(text), "f", &problem));
+    }
+    return tree;
 }
 
 static const struct hr_channel_ops ops = {
@@ -199,6 +208,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     struct hr_span input = {(const char *)data, bytes};
     if (config.api.mapping_count == 0) {
         configure(&config.api);
+        hr_envoy_config_init(&config.envoy);
     }
     uint64_t whole = converse(&config, input, false), in_pieces = converse(&config, input, true);
     require(whole == in_pieces || bytes > 8192); /* a longer head that trickles in is refused only at its end */
