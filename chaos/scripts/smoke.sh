@@ -800,7 +800,7 @@ printf '%s\n' "0 17164 downgrade eu-1" "16757 7691 stop eu-1" "23255 6952 stop e
 "$chaos" sim --seed 1 --regions 1 --nodes 3 --rps 300 --lasts 60s --route 0 --unit-costs --layout single-owner \
     --limits chaos/defects/handed.yaml --schedule chaos/defects/handed.txt
 
-# A region holds a step back. A clock message that was delayed for 18 s must not look like a peer that has followed.
+# A region's clocks step backwards. A clock message that was delayed for 18 s must not confirm that step.
 printf '%s\n' "81575 18862 swizzle eu-3" "96843 11157 step-wall eu -26819" "99390 7621 swizzle us-3" >"$folder/schedule"
 "$chaos" sim --seed 106388983020946 --regions 2 --nodes 3 --lasts 120s --rps 30 --keys 10 --flush 100ms --workers 2 \
     --route 0 --clocks wrong --start 2029-02-28T23:58:09Z --limits chaos/defects/credits.yaml \

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 
 #include "base/minmax.h"
-#include "node/door/envoy/config/config.h"
 #include "node/door/http/codec.h"
 #include "rpc/api/params.h"
 #include "rpc/api/reply.h"
+#include "tests/fuzz/envoy_channel.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 
@@ -25,13 +25,6 @@ struct peer {
         bool is_valid;
     } calls[CALLS_MAX];
 };
-
-static void require(bool holds)
-{
-    if (!holds) {
-        abort();
-    }
-}
 
 static struct hr_packer begin_call(struct hr_channel *channel)
 {
@@ -114,20 +107,6 @@ static bool is_node_ready(struct hr_channel *channel)
     return true;
 }
 
-/* A node always has Envoy's config tree, which /json reads. */
-static const void *shared(struct hr_channel *channel, enum hr_door door)
-{
-    static const char text[] = "domain: d\ndescriptors: [{key: k, rate_limit: {unit: hour, requests_per_unit: 3}}]\n";
-    static struct hr_envoy_tree *tree;
-    struct hr_problem problem;
-    require(door == HR_DOOR_GRPC);
-    if (tree == NULL) {
-        tree = hr_envoy_tree_new();
-        require(tree != NULL && hr_envoy_file_parse(tree, &channel->config->envoy, HR_SPAN(text), "f", &problem));
-    }
-    return tree;
-}
-
 static const struct hr_channel_ops ops = {
     .begin_call = begin_call,
     .submit = submit,
@@ -139,7 +118,7 @@ static const struct hr_channel_ops ops = {
     .permits = permits,
     .page = page,
     .is_node_ready = is_node_ready,
-    .shared = shared,
+    .shared = fake_shared, /* Envoy's config tree, which /json reads */
 };
 
 /* Every valid call is admitted after a delay. True: there was something to answer. */
