@@ -35,6 +35,8 @@ OPTIONAL_LOADS_MAX = 3  # for a figure without a requirement
 CRASHES, CRASH_AT_S, CRASH_S = 3, 1, 6
 PIPELINED_AIM = 0.95
 STOLEN_PART_MAX = 0.02  # a tenth of what nodes behind nginx get
+NGINX_USE_MAX = 2 / 3  # of its rate in a closed loop; a flood's thousands of connections cost it more
+SLOWER = 0.9  # each step down of the nodes' part of their core
 SMOKE_CAPACITY = 300  # so that a smoke run is no load
 
 
@@ -239,6 +241,18 @@ def run_floods(rounds: int, loads_max: int, run_one: Callable[[], Flood]) -> lis
     return floods
 
 
+def slow_down_behind_nginx(region: Region, trial: Trial) -> None:
+    """Until nginx can carry a flood of the nodes. Otherwise the load would stall in nginx, and the nodes be idle."""
+    def rate() -> float:
+        return statistics.median(trial.generator.run(CAPACITY_S).exact_per_second() for _ in range(3))
+
+    nginx_rate = rate()  # with a whole core, the nodes are faster than nginx
+    part = region.slow_down(trial.options.nginx_core)
+    while FLOOD * rate() > NGINX_USE_MAX * nginx_rate:
+        part.value *= SLOWER
+    lab.note(f"{trial.name}: nginx carries {nginx_rate:,.0f} a second; the nodes get {part.value:.2f} of their core")
+
+
 def start_case(stack: contextlib.ExitStack, options: argparse.Namespace, case: Case) -> tuple[Region, Trial]:
     region = Region(stack, options.nodes, case.workers)
     region.start()
@@ -247,7 +261,7 @@ def start_case(stack: contextlib.ExitStack, options: argparse.Namespace, case: C
     else:
         trial = Trial(options, case.name, region.over_rpc(options.build, case.has_ids))
     if case.is_nginx and options.nginx_core < 1:
-        region.slow_down(options.nginx_core)
+        slow_down_behind_nginx(region, trial)
     trial.warm_up()
     return region, trial
 
@@ -371,7 +385,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=2, help="of each load")
     parser.add_argument("--honest", type=float, default=0.5, help="the honest load beside one key, in capacities")
-    parser.add_argument("--nginx-core", type=float, default=0.2, help="the part of their core for nodes behind nginx")
+    parser.add_argument("--nginx-core", type=float, default=0.2, help="the most of their core for nodes behind nginx")
     parser.add_argument("--cold", action="store_true", help="begin each load on an idle region")
     parser.add_argument("--nodes", type=pathlib.Path, help="take headroomd from this folder, such as a release's")
     parser.add_argument("--beside", type=pathlib.Path, help="compare pipelined throughput with this folder's headroomd")

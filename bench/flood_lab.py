@@ -158,13 +158,13 @@ def on_server_core() -> Iterator[None]:
         os.sched_setaffinity(0, before)
 
 
-def compete(part: float) -> None:
-    """Uses this part of every period of its core."""
+def compete(free_part: Any) -> None:
+    """Uses every period of its core, but for free_part.value."""
     while True:
-        end = time.monotonic() + part * COMPETE_PERIOD_S
+        end = time.monotonic() + (1 - free_part.value) * COMPETE_PERIOD_S
         while time.monotonic() < end:
             pass
-        time.sleep((1 - part) * COMPETE_PERIOD_S)
+        time.sleep(free_part.value * COMPETE_PERIOD_S)
 
 
 class Region:
@@ -213,17 +213,20 @@ class Region:
     def api_of(node: Any) -> str:
         return f"{node.host}:{node.http_port + 1}"
 
-    def slow_down(self, part: float) -> None:
+    def slow_down(self, part: float) -> Any:
         """Leaves the nodes this part of their core. Under SCHED_IDLE they yield at once to a process that takes the
-        rest, in periods so short that they run slower and do not pause."""
+        rest, in periods so short that they run slower and do not pause. The result's `value` changes the part."""
         for node in self.nodes:
             for thread in os.listdir(f"/proc/{node.process.pid}/task"):
                 os.sched_setscheduler(int(thread), os.SCHED_IDLE, os.sched_param(0))
-        competitor = multiprocessing.get_context("fork").Process(target=compete, args=(1 - part,), daemon=True)
+        context = multiprocessing.get_context("fork")
+        shared_part = context.RawValue("d", part)
+        competitor = context.Process(target=compete, args=(shared_part,), daemon=True)
         with on_server_core():
             competitor.start()
         self.stack.callback(competitor.join)
         self.stack.callback(competitor.kill)
+        return shared_part
 
     def over_rpc(self, tools: pathlib.Path, has_ids: bool = False) -> Generator:
         return Generator(tools, self.folder, "rpc", [f"{node.host}:{node.rpc_port}" for node in self.nodes], has_ids)
