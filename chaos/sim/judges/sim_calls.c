@@ -377,10 +377,14 @@ void hr_sim_judge_release(struct hr_sim *sim, const struct hr_sim_query *ask, st
         .now = hr_sim_now(sim, &sim->members[ask->node]),
         .at = sim->at,
     };
+    if (hr_unpack_flag(result, HR_SPAN("released"), &was_there) != HR_OK) {
+        hr_checker_note(sim->checker, HR_CHECK_ANSWERS, false, sim->at, "%s gave an answer that cannot be read",
+                        sim->members[ask->node].name);
+        return;
+    }
     bool is_deferred = false; /* the owner is silent, and may hold the slot until its ttl */
-    if (hr_unpack_flag(result, HR_SPAN("released"), &was_there) != HR_OK ||
-        (hr_unpack_flag(result, HR_SPAN("degraded"), &is_deferred) == HR_OK && is_deferred)) {
-        hr_checker_waive(sim->checker, hr_excuse_if(is_deferred, HR_EXCUSE_FALLBACK));
+    if (hr_unpack_flag(result, HR_SPAN("degraded"), &is_deferred) == HR_OK && is_deferred) {
+        hr_checker_waive(sim->checker, HR_EXCUSE_FALLBACK);
         return;
     }
     hr_sim_ledger_release(sim, HR_LOOSE_DECIDED, ask);
