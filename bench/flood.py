@@ -36,7 +36,7 @@ CRASHES, CRASH_AT_S, CRASH_S = 3, 1, 6
 PIPELINED_AIM = 0.95
 STOLEN_PART_MAX = 0.02  # a tenth of what nodes behind nginx get
 NGINX_USE_MAX = 2 / 3  # of its rate in a closed loop; a flood's thousands of connections cost it more
-SLOWER = 0.9  # each step down of the nodes' part of their core
+SLOWER, NODES_PART_MIN = 0.9, 0.02  # each step down of the nodes' part of their core, and where the steps end
 SMOKE_CAPACITY = 300  # so that a smoke run is no load
 
 
@@ -250,6 +250,8 @@ def slow_down_behind_nginx(region: Region, trial: Trial) -> None:
     part = region.slow_down(trial.options.nginx_core)
     while FLOOD * rate() > NGINX_USE_MAX * nginx_rate:
         part.value *= SLOWER
+        if part.value < NODES_PART_MIN:
+            raise RuntimeError(f"the nodes cannot be made slow enough for nginx's {nginx_rate:,.0f} requests a second")
     lab.note(f"{trial.name}: nginx carries {nginx_rate:,.0f} a second; the nodes get {part.value:.2f} of their core")
 
 
