@@ -54,22 +54,23 @@ class Retained(case.Case):
         region = self.start(periodic + strict, size=2)
         first, second = region.nodes
 
-        def assert_retained() -> None:
+        def assert_retained(*keepers: cluster.Node) -> None:
+            """By at least one of these nodes."""
             quotas.await_rest(region)
             self.assert_closed(first, strict)
             self.assert_pending(first, periodic[::10])
             with self.subTest("status"):
-                self.assertIn("have no room", str(quotas.problems(first).get("counters_retained")))
+                self.assertIn("have no room", str([quotas.problems(one).get("counters_retained") for one in keepers]))
 
         small = region.add()
         small.write(counters=1000)
         small.start()
-        assert_retained()
+        assert_retained(first)
         self.assertGreater(quotas.total([small], "cluster", "left_out"), 0)
         second.stop()
-        assert_retained()
+        assert_retained(first)
         cluster.start_all([second, region.add()])
-        assert_retained()
+        assert_retained(first, second)  # the small node gives partitions away, and may then have room for those of one
 
         small.stop()
         small.write()
