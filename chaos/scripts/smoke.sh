@@ -805,3 +805,14 @@ printf '%s\n' "81575 18862 swizzle eu-3" "96843 11157 step-wall eu -26819" "9939
 "$chaos" sim --seed 106388983020946 --regions 2 --nodes 3 --lasts 120s --rps 30 --keys 10 --flush 100ms --workers 2 \
     --route 0 --clocks wrong --start 2029-02-28T23:58:09Z --limits chaos/defects/credits.yaml \
     --schedule "$folder/schedule"
+
+# A standby starts without room for its copy, takes over, and restarts with room. The merge must not add the copy again.
+after_small_pool() {
+    printf '%s\n' "5918 29693 crash eu-3" "7321 21927 stop eu" "10000 22000 small-pools eu 54" "26472 13528 stop eu-2" \
+        "36660 213 stop eu-3" "$1" >"$folder/schedule"
+    "$chaos" sim --seed 110703015707034 --regions 1 --nodes 3 --lasts 50s --rps 600 --keys 100000 --flush 100ms \
+        --workers 3 --route 100 --clocks wrong --layout single-owner --limits chaos/defects/custody.yaml \
+        --faults small-pools,crash,stop,pause --operator --schedule "$folder/schedule"
+}
+after_small_pool "29601 392 stop eu-1"
+after_small_pool "38777 1223 stop eu" # it restarts once more before the merge

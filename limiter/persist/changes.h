@@ -26,6 +26,7 @@ struct hr_changes {
     bool wants_flush; /* a penalty began or was lifted: save it before the next regular flush */
     bool has_flipped; /* a cell may have HR_CELL_FLIPPED */
     bool is_loading;  /* the record being applied comes from this node's store */
+    bool has_skipped; /* a stored record was not loaded, as for lack of room; a later start may load it */
 };
 
 /* If the ring is full, the old record stays until the log is compacted. At worst it overstates spending. */

@@ -72,6 +72,17 @@ void hr_limiter_range_take_over(struct hr_limiter *limiter, struct hr_range rang
 /* The same after a handover, in which no spending can have been lost. */
 void hr_limiter_range_accept(struct hr_limiter *limiter, struct hr_range range, hr_ns now);
 
+/* A record that was skipped at the start is not saved again by a takeover, so its change since the failover (merge.h)
+ * is that of the former owner. A limiter that has skipped any therefore logs each takeover, as a tombstone of this id.
+ * No counter has the id, so earlier releases ignore the tombstone. */
+static inline struct hr_id128 hr_takeover_marker(struct hr_range range)
+{
+    return (struct hr_id128){range.first, range.last};
+}
+
+/* At start, for such a tombstone: the range's records up to here have spent nothing since the failover. */
+void hr_limiter_range_restore_takeover(struct hr_limiter *limiter, struct hr_range range);
+
 /* Call when a former owner with HR_PROOF_COMPLETE has sent all its counters of the range, and this node has held the
  * range throughout. Quotas that were not sent keep only what was spent after the failover. */
 void hr_limiter_range_end_merge(struct hr_limiter *limiter, struct hr_range range, struct hr_now now);

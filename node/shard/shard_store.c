@@ -1,8 +1,10 @@
 #include "base/assert.h"
 #include "base/defect.h"
+#include "limiter/persist/range.h"
 #include "limiter/persist/receive.h"
 #include "node/shard/counter_log.h"
 #include "node/shard/shard_state.h"
+#include "region/partition.h"
 #include "region/place.h"
 #include "storage/format/snapshots.h"
 
@@ -379,7 +381,11 @@ static enum hr_err read_some(const struct hr_shard *shard, struct hr_segment_rea
 
 static void restore_one(struct hr_shard *shard, const struct restored *one, int64_t elapsed_ns, struct hr_now now)
 {
-    if (one->is_forgotten) {
+    const uint32_t partition = hr_place_partition(one->snapshot.id);
+    const struct hr_range range = {hr_partition_first(partition), hr_partition_last(partition)};
+    if (one->is_forgotten && hr_id128_equal(one->snapshot.id, hr_takeover_marker(range))) {
+        hr_limiter_range_restore_takeover(shard->limiter, range);
+    } else if (one->is_forgotten) {
         hr_limiter_restore_forgotten(shard->limiter, one->snapshot.id, hr_age_measured(elapsed_ns), now);
     } else {
         const struct hr_arrival arrival = {HR_FROM_STORE, hr_age_measured(elapsed_ns), .counter = &one->snapshot};

@@ -500,6 +500,38 @@ static void a_stored_counter_that_is_dropped_has_its_record_forgotten(void **sta
     fixture_close(&fixture);
 }
 
+static struct hr_counter_snapshot record_after_spending(uint64_t units)
+{
+    struct fixture fixture;
+    struct hr_counter_snapshot record;
+    open_pair_member(&fixture, HR_QUOTA);
+    assert_true(fixture_take(&fixture, name_of(0), units));
+    assert_true(hr_limiter_next_changed(fixture.limiter, fixture.now, &record));
+    fixture_close(&fixture);
+    return record;
+}
+
+/* The store has a copy of the former owner's 900, the marker, and perhaps what was spent from zero afterwards. */
+static void a_merge_adds_only_what_was_stored_after_the_takeover_marker(void **state)
+{
+    (void)state;
+    const struct hr_counter_snapshot former = record_after_spending(900), since = record_after_spending(60);
+    const struct hr_arrival merge = {HR_FROM_RETURNING_OWNER, hr_age_measured(0), .counter = &former,
+                                     .proof = HR_PROOF_PREDATES};
+    for (int has_spent_since = 0; has_spent_since < 2; has_spent_since++) {
+        struct fixture fixture;
+        open_pair_member(&fixture, HR_QUOTA);
+        assert_int_equal(receive_counter(fixture.limiter, HR_FROM_STORE, &former, 0, fixture.now), HR_OK);
+        hr_limiter_range_restore_takeover(fixture.limiter, all);
+        if (has_spent_since) {
+            assert_int_equal(receive_counter(fixture.limiter, HR_FROM_STORE, &since, 0, fixture.now), HR_OK);
+        }
+        assert_int_equal(hr_limiter_receive(fixture.limiter, &merge, fixture.now), HR_OK);
+        assert_int_equal(left_of(&fixture, 0), has_spent_since ? CAPACITY - 960 : CAPACITY - 900);
+        fixture_close(&fixture);
+    }
+}
+
 static void a_counter_that_is_back_before_the_flush_gets_no_tombstone(void **state)
 {
     (void)state;
@@ -862,6 +894,7 @@ int main(void)
         cmocka_unit_test(a_start_rewrites_the_record_whose_units_it_has_charged),
         cmocka_unit_test(a_copy_ends_with_its_owners_word),
         cmocka_unit_test(a_stored_counter_that_is_dropped_has_its_record_forgotten),
+        cmocka_unit_test(a_merge_adds_only_what_was_stored_after_the_takeover_marker),
         cmocka_unit_test(a_counter_that_is_back_before_the_flush_gets_no_tombstone),
         cmocka_unit_test(leases_move_with_their_ids_and_what_is_left_of_their_time),
         cmocka_unit_test(leases_that_come_again_need_no_room_beside_what_they_were),
