@@ -816,3 +816,10 @@ after_small_pool() {
 }
 after_small_pool "29601 392 stop eu-1"
 after_small_pool "38777 1223 stop eu" # it restarts once more before the merge
+
+# Three owners in turn. The first crashes again while its strict entries wait for the second, and must still keep them.
+printf '%s\n' "5935 33728 crash us-1" "19106 50680 crash us-3" "21522 24228 crash us" "68307 11693 crash us-2" \
+    "75721 2954 crash us-3" >"$folder/schedule"
+"$chaos" sim --seed 71169663666386 --regions 3 --nodes 3 --lasts 90s --rps 100 --keys 100 --flush 100ms --workers 1 \
+    --route 50 --clocks wrong --start 2027-12-31T23:59:51Z --limits chaos/defects/across.yaml \
+    --schedule "$folder/schedule"

@@ -10,6 +10,7 @@
 #include "region/transfer/stream.h"
 #include "region/view/holdings.h"
 #include "region/view/save_marks.h"
+#include "region/view/succession.h"
 #include "storage/format/segment.h"
 
 /* On the wire: never renumbered. */
@@ -63,6 +64,7 @@ struct hr_shed {
 struct hr_hand {
     struct hr_view *view;
     struct hr_holdings *holdings;
+    struct hr_succession *successions; /* of each partition */
     struct hr_save_marks *changes;
     struct hr_ownership_replies replies;
     struct hr_stream *streams; /* by slot */

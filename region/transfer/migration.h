@@ -5,7 +5,6 @@
 #define HR_REGION_TRANSFER_MIGRATION_H
 
 #include "region/transfer/delivery.h"
-#include "region/view/succession.h"
 
 /* An outgoing transfer. */
 struct hr_departure {
@@ -35,7 +34,6 @@ struct hr_incoming {
 struct hr_migration {
     struct hr_hand *hand;
     struct hr_recovery *recovery;
-    struct hr_succession *successions; /* of each partition */
     struct hr_migration_peer {
         struct hr_departure out;
         struct hr_incoming in;

@@ -67,7 +67,8 @@ static struct hr_hand_head head_of(const struct hr_recovery *recovery, enum hr_h
     const bool is_complete = custody->is_complete && !hr_recovery_estimates(recovery, p)->has_crashed;
     unsigned flags = (recovery->sender.sent_count == 0 ? HR_HAND_FIRST : 0) | (is_complete ? HR_HAND_COMPLETE : 0) |
                      (hr_hand_has_receipts(recovery->hand, NULL) ? HR_HAND_RETAINED : 0);
-    return (struct hr_hand_head){(uint8_t)kind, (uint8_t)flags, p, custody->held_epoch};
+    const uint32_t epoch = kind == HR_HAND_RETURN ? hr_recovery_owned_epoch(recovery, p) : custody->held_epoch;
+    return (struct hr_hand_head){(uint8_t)kind, (uint8_t)flags, p, epoch};
 }
 
 static void note_sent(struct hr_recovery *recovery, const struct hr_peer *peer, uint64_t number, hr_ns now)

@@ -366,12 +366,38 @@ static void a_hand_over_that_was_not_stored_is_repeated(void **state)
     assert_int_equal(forfeited_in_move(2, 1, 600, 0), 0); /* the source is no majority, and waits */
 }
 
+/* Node 2 returns while the node that replaced it is away, so its entries must wait. It crashes again meanwhile. */
+static void a_former_owner_keeps_its_turn_over_a_crash(void **state)
+{
+    (void)state;
+    struct world *world = open_region_of(3);
+    for (uint32_t running = 3; running > 1; running--) {
+        for (uint32_t i = 0; i < running; i++) {
+            end_boot(world, i, true);
+        }
+        boot(world, 0, running - 1);
+        idle(world, 10000);
+    }
+    boot(world, 2, 3);
+    idle(world, 3000);
+    end_boot(world, 2, true);
+    boot(world, 2, 3);
+    idle(world, 3000);
+    assert_true(forfeited(world) > 0);
+    boot(world, 1, 2);
+    idle(world, 10000);
+    assert_int_equal(forfeited(world), 0);
+    assert_true(press(world, 5) >= LEFT_AFTER_CRASH);
+    close_world(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_move_that_has_not_begun_forfeits_nothing),
         cmocka_unit_test(a_source_that_returns_late_has_what_did_not_arrive),
         cmocka_unit_test(a_hand_over_that_was_not_stored_is_repeated),
+        cmocka_unit_test(a_former_owner_keeps_its_turn_over_a_crash),
         cmocka_unit_test(of_two_nodes_one_spends_alone_and_loses_its_store),
         cmocka_unit_test(of_two_nodes_the_other_loses_its_store_and_no_share),
         cmocka_unit_test(every_survivor_forfeits),
