@@ -823,3 +823,9 @@ printf '%s\n' "5935 33728 crash us-1" "19106 50680 crash us-3" "21522 24228 cras
 "$chaos" sim --seed 71169663666386 --regions 3 --nodes 3 --lasts 90s --rps 100 --keys 100 --flush 100ms --workers 1 \
     --route 50 --clocks wrong --start 2027-12-31T23:59:51Z --limits chaos/defects/across.yaml \
     --schedule "$folder/schedule"
+
+# A region is lost just after it has begun an epoch with rules that no other has. The others must still get its share.
+printf '%s\n' "10000 5554 reload-rename all" "17382 8327 reload-rekey eu-2" "28115 2069 wipe-reshard eu" \
+    "31431 9503 put eu" "41209 7147 lose-region us" >"$folder/schedule"
+"$chaos" sim --seed 167784731091139 --regions 2 --nodes 2 --lasts 90s --rps 50 --keys 30 --flush 1000ms --workers 1 \
+    --route 100 --clocks wrong --quotas --faults none --operator --schedule "$folder/schedule"

@@ -23,8 +23,17 @@
 
 #define REVIEW_NS (200 * HR_NS_PER_MS)
 
-/* The first fields are the hashes of the topics. Nodes below level 7 omit HOLDS_WEIGHTS. */
-enum { GENERATION = HR_CAP_TOPICS, RULES_HASH, EPOCH, ADOPTED_EPOCH, HAS_OWN_WEIGHTS, HOLDS_WEIGHTS, FIELDS };
+/* The first fields are the hashes of the topics. Nodes below level 7 omit those from HOLDS_WEIGHTS on. */
+enum {
+    GENERATION = HR_CAP_TOPICS,
+    RULES_HASH,
+    EPOCH,
+    ADOPTED_EPOCH,
+    HAS_OWN_WEIGHTS,
+    HOLDS_WEIGHTS,
+    HEARD_EPOCH, /* that of the entry .weights, whether or not the node has begun it */
+    FIELDS,
+};
 struct digest {
     uint64_t of[FIELDS];
 };
@@ -100,6 +109,13 @@ static void wanted_weights(const struct hr_cap_keeper *keeper, uint32_t ret_weig
     }
 }
 
+static struct hr_cap_weights read_weights(const struct hr_cap_keeper *keeper, struct hr_span name)
+{
+    struct hr_span value = HR_SPAN("");
+    (void)hr_replicated_map_find(keeper->config.replicated_map, name, &value);
+    return hr_cap_weights_decode(value, &keeper->peers.tags);
+}
+
 static struct digest own_digest(const struct hr_cap_keeper *keeper)
 {
     const struct hr_members *members = keeper->config.members;
@@ -119,6 +135,7 @@ static struct digest own_digest(const struct hr_cap_keeper *keeper)
         [ADOPTED_EPOCH] = is_adopted ? keeper->epochs.current.number : 0,
         [HAS_OWN_WEIGHTS] = memcmp(weights, keeper->epochs.adopted.rules.weights, sizeof(weights)) == 0,
         [HOLDS_WEIGHTS] = holds_weights,
+        [HEARD_EPOCH] = read_weights(keeper, MAP_ENTRY_WEIGHTS).epoch,
     }};
 }
 
@@ -194,6 +211,7 @@ static void poll_member(const struct hr_cap_keeper *keeper, const struct digest 
                        (is_live || region == keeper->config.regions.self);
     poll->result.has_same_rules &= is_known && other.of[RULES_HASH] == own->of[RULES_HASH];
     poll->result.newest_epoch = hr_max(poll->result.newest_epoch, is_known ? other.of[EPOCH] : 0);
+    poll->result.heard_epoch = hr_min(poll->result.heard_epoch, is_known ? other.of[HEARD_EPOCH] : 0);
     poll->result.has_same_weights &= !is_live || (has_same_regions && other.of[HAS_OWN_WEIGHTS] != 0);
     poll->result.holds_weights |= is_known && other.of[HOLDS_WEIGHTS] != 0;
     poll->result.has_lone_member |= !is_known && region == keeper->config.regions.self;
@@ -227,8 +245,8 @@ void hr_cap_agreement_tick(struct hr_cap_keeper *keeper)
     }
     const struct digest own = own_digest(keeper);
     struct poll poll = {
-        .result = {agreement->strict_hash, agreement->loose_hash, now + REVIEW_NS, .has_same_rules = true,
-                   .has_same_weights = true},
+        .result = {agreement->strict_hash, agreement->loose_hash, now + REVIEW_NS, .heard_epoch = own.of[HEARD_EPOCH],
+                   .has_same_rules = true, .has_same_weights = true},
         .is_steady = own.of[ADOPTED_EPOCH] != 0,
     };
     publish_digest(keeper, &own);
@@ -248,13 +266,6 @@ void hr_cap_agreement_tick(struct hr_cap_keeper *keeper)
 }
 
 /* --- weights --- */
-
-static struct hr_cap_weights read_weights(const struct hr_cap_keeper *keeper, struct hr_span name)
-{
-    struct hr_span value = HR_SPAN("");
-    (void)hr_replicated_map_find(keeper->config.replicated_map, name, &value);
-    return hr_cap_weights_decode(value, &keeper->peers.tags);
-}
 
 static void publish_weights_of(struct hr_cap_keeper *keeper, struct hr_span name, const struct hr_cap_epoch *epoch)
 {

@@ -362,10 +362,11 @@ static bool has_stricter_rule(const struct hr_cap_keeper *keeper)
 }
 
 /* True if all nodes have this node's rules. What a node published before it began the cluster's epoch does not count.
- */
+ * So some node must report that epoch; or, since those that began it may be gone, all must have heard of it. */
 static bool is_unanimous(const struct hr_cap_keeper *keeper, uint32_t cluster_epoch)
 {
-    return keeper->agreement.has_same_rules && keeper->agreement.newest_epoch >= cluster_epoch &&
+    const struct hr_cap_agreement *agreement = &keeper->agreement;
+    return agreement->has_same_rules && hr_max(agreement->newest_epoch, agreement->heard_epoch) >= cluster_epoch &&
            !hr_defect(EPOCH_STUCK);
 }
 

@@ -154,6 +154,7 @@ struct hr_cap_agreement {
     hr_ns review_at;
     hr_ns steady_since;    /* all nodes have had the same files and adopted epoch; INT64_MAX: they have not */
     uint64_t newest_epoch; /* that any node had begun when it published */
+    uint64_t heard_epoch;  /* the newest whose weights all nodes had received when they published */
     bool has_same_rules;   /* all nodes have this node's `local` */
     bool has_same_weights; /* all running nodes have adopted the weights of their files, which are the same */
     bool has_lone_member;  /* a node of this region may lack a keeper */

@@ -472,6 +472,21 @@ static uint32_t dissenters(const struct world *world, uint32_t index, enum hr_ca
     return hr_cap_keeper_dissent(hr_core_caps(world->cluster.cores[index]), topic).count;
 }
 
+static void a_region_that_is_lost_with_a_change_of_its_own_leaves_its_share(void **state)
+{
+    static struct other_set other;
+    (void)state;
+    for (int is_raised = 0; is_raised < 2; is_raised++) {
+        struct world *world = open_regions(5, WEIGHTS(1, 1, 1));
+        must_charge(world, US, 2, 30);
+        reload(world, AP, with_limit(world, QUOTA, is_raised ? TOTAL * 10 : TOTAL / 10, &other));
+        idle(world, 3000);
+        lose_ap(world);
+        assert_exact(world);
+        close_world(world);
+    }
+}
+
 static void a_typo_in_one_region_is_reported_and_undone(void **state)
 {
     static struct other_set other;
@@ -1338,6 +1353,7 @@ int main(void)
         cmocka_unit_test(a_weight_waits_for_its_region),
         cmocka_unit_test(the_weight_of_a_new_region_is_not_steady_before_it_has_an_epoch),
         cmocka_unit_test(one_region_of_three_is_retired_and_returns),
+        cmocka_unit_test(a_region_that_is_lost_with_a_change_of_its_own_leaves_its_share),
         cmocka_unit_test(the_others_inherit_the_share_of_a_lost_region),
         cmocka_unit_test(a_region_is_not_removed_while_one_of_its_nodes_runs),
         cmocka_unit_test(a_typo_in_one_region_is_reported_and_undone),
