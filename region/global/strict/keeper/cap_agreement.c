@@ -212,6 +212,7 @@ static void poll_member(const struct hr_cap_keeper *keeper, const struct digest 
     poll->result.has_same_rules &= is_known && other.of[RULES_HASH] == own->of[RULES_HASH];
     poll->result.newest_epoch = hr_max(poll->result.newest_epoch, is_known ? other.of[EPOCH] : 0);
     poll->result.heard_epoch = hr_min(poll->result.heard_epoch, is_known ? other.of[HEARD_EPOCH] : 0);
+    poll->result.all_want_weights &= has_same_regions && other.of[HAS_OWN_WEIGHTS] == 0;
     poll->result.has_same_weights &= !is_live || (has_same_regions && other.of[HAS_OWN_WEIGHTS] != 0);
     poll->result.holds_weights |= is_known && other.of[HOLDS_WEIGHTS] != 0;
     poll->result.has_lone_member |= !is_known && region == keeper->config.regions.self;
@@ -246,7 +247,7 @@ void hr_cap_agreement_tick(struct hr_cap_keeper *keeper)
     const struct digest own = own_digest(keeper);
     struct poll poll = {
         .result = {agreement->strict_hash, agreement->loose_hash, now + REVIEW_NS, .heard_epoch = own.of[HEARD_EPOCH],
-                   .has_same_rules = true, .has_same_weights = true},
+                   .has_same_rules = true, .has_same_weights = true, .all_want_weights = true},
         .is_steady = own.of[ADOPTED_EPOCH] != 0,
     };
     publish_digest(keeper, &own);

@@ -362,12 +362,14 @@ static bool has_stricter_rule(const struct hr_cap_keeper *keeper)
 }
 
 /* True if all nodes have this node's rules. What a node published before it began the cluster's epoch does not count.
- * So some node must report that epoch; or, since those that began it may be gone, all must have heard of it. */
+ * So some node must report that epoch. If those that began it are gone, it is enough that all have heard of it, but
+ * only where it holds up new weights: a node that returns with that epoch takes any later one for its adoption. */
 static bool is_unanimous(const struct hr_cap_keeper *keeper, uint32_t cluster_epoch)
 {
     const struct hr_cap_agreement *agreement = &keeper->agreement;
-    return agreement->has_same_rules && hr_max(agreement->newest_epoch, agreement->heard_epoch) >= cluster_epoch &&
-           !hr_defect(EPOCH_STUCK);
+    const bool is_up_to_date = agreement->newest_epoch >= cluster_epoch ||
+                               (agreement->all_want_weights && agreement->heard_epoch >= cluster_epoch);
+    return agreement->has_same_rules && is_up_to_date && !hr_defect(EPOCH_STUCK);
 }
 
 /* True if changed rules need not wait for the adoption of the current epoch: all nodes have them, or they are stricter,

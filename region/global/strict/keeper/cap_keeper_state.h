@@ -157,6 +157,7 @@ struct hr_cap_agreement {
     uint64_t heard_epoch;  /* the newest whose weights all nodes had received when they published */
     bool has_same_rules;   /* all nodes have this node's `local` */
     bool has_same_weights; /* all running nodes have adopted the weights of their files, which are the same */
+    bool all_want_weights; /* all nodes want the same weights, and none has adopted them */
     bool has_lone_member;  /* a node of this region may lack a keeper */
     bool holds_weights;    /* some node refuses new weights: hr_cap_must_hold_weights */
     struct hr_cap_dissent dissent[HR_CAP_TOPICS];

@@ -487,6 +487,25 @@ static void a_region_that_is_lost_with_a_change_of_its_own_leaves_its_share(void
     }
 }
 
+static void a_raise_on_one_node_does_not_take_effect_by_its_restart(void **state)
+{
+    static struct other_set other;
+    (void)state;
+    struct world *world = open_regions(5, WEIGHTS(1, 1, 1));
+    const struct hr_limit_set *raised = with_limit(world, QUOTA, TOTAL * 10, &other);
+    world->cluster.nodes[0].set = raised;
+    assert_int_equal(hr_core_load(world->cluster.cores[0], raised, cluster_now(&world->cluster, 0)), HR_OK);
+    idle(world, 3000);
+    stop_cleanly(world, 0);
+    idle(world, 8000);
+    start(world, 0, WEIGHTS(1, 1, 1));
+    idle(world, 15000);
+    for (uint32_t customer = 0; customer < CUSTOMERS; customer++) {
+        assert_in_range(held(world, QUOTA, customer), 1, TOTAL);
+    }
+    close_world(world);
+}
+
 static void a_typo_in_one_region_is_reported_and_undone(void **state)
 {
     static struct other_set other;
@@ -1354,6 +1373,7 @@ int main(void)
         cmocka_unit_test(the_weight_of_a_new_region_is_not_steady_before_it_has_an_epoch),
         cmocka_unit_test(one_region_of_three_is_retired_and_returns),
         cmocka_unit_test(a_region_that_is_lost_with_a_change_of_its_own_leaves_its_share),
+        cmocka_unit_test(a_raise_on_one_node_does_not_take_effect_by_its_restart),
         cmocka_unit_test(the_others_inherit_the_share_of_a_lost_region),
         cmocka_unit_test(a_region_is_not_removed_while_one_of_its_nodes_runs),
         cmocka_unit_test(a_typo_in_one_region_is_reported_and_undone),
