@@ -32,7 +32,7 @@
 #define HR_EXCUSE_LIST(X)                                                                                             \
     /* a crash, a failover, a lost store */                                                                           \
     X(CRASH_FORGETS, "crash-forgets", BOUNDS,                                                                         \
-      "A `periodic` counter loses at most one flush interval and one commit in a crash.")                             \
+      "In a crash, a `periodic` counter loses what has changed since its last finished commit began.")                \
     X(MEMORY_IN_CRASH, "memory-in-crash", GUARANTEES, "| `memory` | everything | nothing changes |")                  \
     X(PREALLOCATED, "preallocated", GUARANTEES,                                                                       \
       "After a crash, they all count as spent, so the key gets too little instead of too much.")                      \
