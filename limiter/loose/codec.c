@@ -203,7 +203,9 @@ bool hr_usage_read(const struct hr_counter_snapshot *snapshot, const struct hr_u
     record->confirmed = (flags & FLAG_CONFIRMED) != 0 ? UINT8_MAX : 0;
     record->has_strict_usage = (flags & FLAG_FROM_STRICT) != 0;
     record->is_in_strict_share = (flags & FLAG_TO_STRICT) != 0;
-    record->is_apart = (flags & FLAG_APART) != 0;
+    /* Only usage of a period is set apart, and the flag's users ask the counter for that period. */
+    record->is_apart =
+        (flags & FLAG_APART) != 0 && hr_usage_kind_of((enum hr_algorithm)snapshot->algorithm) == HR_USAGE_PERIODIC;
     record->period = (int64_t)hr_varint_read(&in);
     record->presumed = hr_varint_read_up_to(&in, HR_COST_MAX);
     if ((flags & FLAG_EPOCH) != 0) {
