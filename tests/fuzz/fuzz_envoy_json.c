@@ -5,6 +5,18 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 
+static unsigned expected_status(const struct hr_envoy_exchange *exchange)
+{
+    struct hr_envoy_response response;
+    if (hr_envoy_exchange_result(exchange, &response) != NULL) {
+        return 503;
+    }
+    if (response.complaint != NULL) { /* such as a path with a control character */
+        return 400;
+    }
+    return response.is_over ? 429 : 200;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     static struct fake_channel fake;
@@ -20,7 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
             hr_envoy_exchange_answer(exchange, &answer);
         }
         page = hr_envoy_json_page(&fake.channel, exchange);
-        require(fake.call_count == 0 && (page.status == 200 || page.status == 429 || page.status == 503));
+        require(fake.call_count == 0 && page.status == expected_status(exchange));
         hr_envoy_exchange_free(exchange);
     }
     require(page.body.bytes > 0 && hr_utf8_is_valid(page.body) && fake.reserved_bytes == 0);
