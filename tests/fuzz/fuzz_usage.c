@@ -65,7 +65,11 @@ static void receive(struct hr_span message)
         if (report.rule.name == 1) { /* a keyed hash cannot be guessed */
             report.rule.name = version_of(report.rule.algorithm)->limit_id.lo;
         }
-        (void)hr_usage_import(limiter, &report, &origin, now);
+        if (report.is_release) {
+            (void)hr_limiter_release(limiter, report.id, now);
+        } else {
+            (void)hr_usage_import(limiter, &report, &origin, now);
+        }
     }
 }
 
