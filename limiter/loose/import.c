@@ -266,10 +266,14 @@ static uint64_t late_units(struct hr_usage_counter *counter, uint64_t missed, ui
 
 /* Books by how much the sender's totals have grown.
  *
- *     units  = growth of spent - growth of refunded; a refund if that is negative
- *     fresh  = min(units, what the sender has spent since its previous report)
- *     missed = units - fresh; if this counter may have booked and forgotten them, at most the sender's level - its own
- *     booked = fresh - replaced presumed units + late_units(missed) */
+ *     net    = growth of spent - growth of refunded; a refund if that is negative
+ *     recent = what the sender has spent since its previous report
+ *     fresh  = min(net, recent)
+ *     missed = net - fresh
+ *     booked = fresh - replaced presumed units + late_units(missed)
+ *
+ * If this counter may have booked and forgotten a part of the totals, `net` is too high by their usage and too low by
+ * their refunds. Then missed = max(net, recent) - fresh, and at most the sender's level - its own. */
 static void import_growth(struct hr_usage_counter *counter, const struct hr_usage_report *report,
                           const struct hr_usage_origin *origin)
 {
@@ -281,9 +285,9 @@ static void import_growth(struct hr_usage_counter *counter, const struct hr_usag
         /* A refund that may have been booked already counts only as far as a resync shows that the sender has less. */
         uint64_t surplus = report->is_resync ? hr_usage_excess(hr_usage_known(counter), report->level) : 0;
         book_refund(counter, hr_min(growth.refunded - growth.spent, was_forgotten ? surplus : UINT64_MAX), origin);
-        return;
     }
-    uint64_t units = growth.spent - growth.refunded, fresh = hr_min(units, report->fresh);
+    const uint64_t net = hr_usage_excess(growth.spent, growth.refunded), recent = hr_min(growth.spent, report->fresh);
+    const uint64_t units = was_forgotten ? hr_max(net, recent) : net, fresh = hr_min(net, recent);
     book_decaying(counter, replace_presumed(counter, fresh, origin), report, origin);
 
     const uint64_t missed = was_forgotten ? missing(counter, units - fresh, report) : units - fresh;

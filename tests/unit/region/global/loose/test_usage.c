@@ -77,6 +77,24 @@ static void a_counter_that_was_refunded_in_full_counts_on(void **state)
     }
 }
 
+static void a_refund_that_a_region_has_forgotten_does_not_pay_for_later_usage(void **state)
+{
+    (void)state;
+    for (int algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
+        for (uint32_t later = 10; later <= 30; later += 10) {
+            start(slow(algorithm, 100));
+            take(A, 20);
+            run_ms(5000);
+            assert_true(refund(B, 20));
+            run_ms(1000); /* only the region of the refund still keeps the empty counter */
+            take(B, later);
+            run_ms(5000);
+            assert_remaining(100 - later);
+            finish();
+        }
+    }
+}
+
 static void a_bucket_repays_a_simultaneous_burst_and_a_window_does_not(void **state)
 {
     (void)state;
@@ -551,6 +569,7 @@ int main(void)
         cmocka_unit_test(small_usage_waits_until_little_remains_or_five_seconds),
         cmocka_unit_test(lost_doubled_and_reordered_reports_change_nothing),
         cmocka_unit_test(a_counter_that_was_refunded_in_full_counts_on),
+        cmocka_unit_test(a_refund_that_a_region_has_forgotten_does_not_pay_for_later_usage),
         cmocka_unit_test(a_bucket_repays_a_simultaneous_burst_and_a_window_does_not),
         cmocka_unit_test(a_small_fast_bucket_serves_a_stream_below_its_rate_and_limits_one_above),
         cmocka_unit_test(windows_of_a_second_hold_their_rate),
