@@ -728,6 +728,10 @@ printf '%s\n' "3588 3448 stop us" "5471 3637 step-wall us 495826130" >"$folder/s
 "$chaos" sim --workload mixed --seed 260318432585695 --regions 3 --nodes 3 --workers 3 --rps 30 --lasts 90s \
     --limits chaos/defects/loose-small.yaml --layout spread --no-shrink
 
+# Regions drop a log that a refund has emptied. They subtracted that refund from later usage again.
+"$chaos" sim --workload mixed --seed 3880128505706 --regions 4 --nodes 3 --workers 1 --rps 50 --lasts 60s --keys 100 \
+    --limits chaos/defects/loose-small.yaml --faults slow-links --layout spread --no-shrink
+
 # One node of two starts and stops while the other is down. It must keep its copies, since it takes over later.
 cat >"$folder/schedule" <<END
 10792 32210 stop eu
