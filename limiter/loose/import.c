@@ -267,13 +267,12 @@ static uint64_t late_units(struct hr_usage_counter *counter, uint64_t missed, ui
 /* Books by how much the sender's totals have grown.
  *
  *     net    = growth of spent - growth of refunded; a refund if that is negative
- *     recent = what the sender has spent since its previous report
- *     fresh  = min(net, recent)
+ *     fresh  = min(net, what the sender has spent since its previous report)
  *     missed = net - fresh
  *     booked = fresh - replaced presumed units + late_units(missed)
  *
  * If this counter may have booked and forgotten a part of the totals, `net` is too high by their usage and too low by
- * their refunds. Then missed = max(net, recent) - fresh, and at most the sender's level - its own. */
+ * their refunds. Then missed = growth of spent - fresh, and at most the sender's level - its own. */
 static void import_growth(struct hr_usage_counter *counter, const struct hr_usage_report *report,
                           const struct hr_usage_origin *origin)
 {
@@ -286,8 +285,8 @@ static void import_growth(struct hr_usage_counter *counter, const struct hr_usag
         uint64_t surplus = report->is_resync ? hr_usage_excess(hr_usage_known(counter), report->level) : 0;
         book_refund(counter, hr_min(growth.refunded - growth.spent, was_forgotten ? surplus : UINT64_MAX), origin);
     }
-    const uint64_t net = hr_usage_excess(growth.spent, growth.refunded), recent = hr_min(growth.spent, report->fresh);
-    const uint64_t units = was_forgotten ? hr_max(net, recent) : net, fresh = hr_min(net, recent);
+    const uint64_t net = hr_usage_excess(growth.spent, growth.refunded), fresh = hr_min(net, report->fresh);
+    const uint64_t units = was_forgotten ? growth.spent : net;
     book_decaying(counter, replace_presumed(counter, fresh, origin), report, origin);
 
     const uint64_t missed = was_forgotten ? missing(counter, units - fresh, report) : units - fresh;

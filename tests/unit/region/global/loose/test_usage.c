@@ -81,13 +81,18 @@ static void a_refund_that_a_region_has_forgotten_does_not_pay_for_later_usage(vo
 {
     (void)state;
     for (int algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
-        for (uint32_t later = 10; later <= 30; later += 10) {
+        for (uint32_t i = 0; i < 6; i++) {
+            const uint32_t later = 10 * (1 + i / 2);
+            const bool loses_first_report = i % 2 == 1;
             start(slow(algorithm, 100));
             take(A, 20);
             run_ms(5000);
             assert_true(refund(B, 20));
             run_ms(1000); /* only the region of the refund still keeps the empty counter */
             take(B, later);
+            world.loss_percent = loses_first_report ? 100 : 0;
+            run_ms(100);
+            world.loss_percent = 0;
             run_ms(5000);
             assert_remaining(100 - later);
             finish();
