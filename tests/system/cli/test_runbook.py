@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 
 import cli
 import made_cluster
@@ -37,12 +38,21 @@ class Runbook(made_cluster.Case):
         self.until(lambda: [self.status(name) for name in names], is_settled)
 
     def until_copied(self, *names):
-        """Waits until each partition has a standby and each counter its copy, so that a crash loses nothing."""
-        def ask():
-            places = json.loads(self.at(names[0], "members", "--partitions", "--json"))["partitions"]
-            return min(places["standbys"]) >= 0, sum(self.status(name)["counters"] for name in names)
+        """Waits until each partition has a standby and each counter its copy, so that a crash loses nothing.
 
-        self.until(ask, lambda answer: answer == (True, 2 * len(KEYS)))
+        While standbys move, a counter's third copy can make up for one that another counter lacks. So the partition map
+        must be at rest, and every change must be flushed."""
+        def ask():
+            before = self.status(names[0])["cluster"]["charter"]
+            time.sleep(0.5)  # longer than the leader waits between two maps
+            places = json.loads(self.at(names[0], "members", "--partitions", "--json"))["partitions"]
+            statuses = [self.status(name) for name in names]
+            return {"all have standbys": min(places["standbys"]) >= 0,
+                    "at rest": all(status["cluster"]["charter"] == before for status in statuses),
+                    "flushed": all(status["store"]["lag_ms"] == 0 for status in statuses),
+                    "two of each": sum(status["counters"] for status in statuses) == 2 * len(KEYS)}
+
+        self.until(ask, lambda conditions: all(conditions.values()))
 
     def begin(self, limits=LIMITS):
         self.prints("init", "prod", f"eu={self.hosts(1, 2, 3)}", "--data", "data")
