@@ -411,7 +411,29 @@ class Restart(unittest.TestCase):
             for key in range(keys):
                 api.request("POST", "/v1/check", json.dumps({"attributes": {"k": str(key)}}),
                             {"Authorization": f"Bearer {token}", "Content-Type": "application/json"})
-                api.getresponse().read()
+                response = api.getresponse()
+                answer = response.read()
+                self.assertEqual(response.status, 200, answer)
+                if key % 50 == 0:
+                    self.await_room()
+
+    def await_room(self):
+        """A burst fills so small a pool faster than its node drops copies, and then new keys are refused."""
+        members, end = region.ask("members")["members"], time.monotonic() + 60
+        while (fullest := max(status["counters"] for status in region.statuses_of(members))) > 900:
+            self.assertLess(time.monotonic(), end, f"a node still has {fullest} counters")
+            time.sleep(0.1)
+
+    def await_even_shares(self):
+        """Standbys even out later than owners, and stop moving once a pool is short."""
+        def smallest_share():
+            places = region.ask("members", "--partitions")["partitions"]
+            return min(places[role].count(node) for role in ("owners", "standbys") for node in range(3))
+
+        end = time.monotonic() + 60
+        while smallest_share() < 1200:
+            self.assertLess(time.monotonic(), end, "the partitions are not spread")
+            time.sleep(0.2)
 
     def await_copies(self):
         """Copies reach their standbys after a flush interval, and those without room are dropped later still."""
@@ -426,10 +448,7 @@ class Restart(unittest.TestCase):
             time.sleep(1)
 
     def test_lack_of_room_needs_consent_and_stops_the_run_but_missing_copies_do_not(self):
-        end = time.monotonic() + 60
-        while min(map(region.ask("members", "--partitions")["partitions"]["owners"].count, range(3))) < 1200:
-            self.assertLess(time.monotonic(), end, "the partitions are not spread")
-            time.sleep(0.2)
+        self.await_even_shares()
         self.spend(1500)
         self.await_copies()
         self.assertGreater(region.ask("status")["memory"]["copies_missing"], 0)
