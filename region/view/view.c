@@ -5,20 +5,30 @@
 #include "base/assert.h"
 #include "base/feature_level.h"
 
-/* The member's slot, or else that of a peer that is neither live nor in the map, or a new one. NULL: there are more
- * nodes than slots, and the others form the region. */
+/* The member's slot, or else an unused one, or else that of the peer that has been silent longest among those that are
+ * neither live nor in the map. NULL: there are more nodes than slots, and the others form the region.
+ *
+ * Reuse comes last because it forgets the peer's stream. If that peer still runs, it continues the old numbering, and
+ * neither side can deliver again until one restarts. */
 static struct hr_peer *slot_for(struct hr_view *view, uint64_t id)
 {
-    uint8_t found = hr_view_find(view, id);
-    struct hr_peer *slot = found == HR_PEER_NONE ? NULL : &view->peers[found];
-    for (uint32_t i = 0; i < view->peer_count && slot == NULL; i++) {
+    const uint8_t found = hr_view_find(view, id);
+    if (found != HR_PEER_NONE) {
+        return &view->peers[found];
+    }
+    if (view->peer_count < view->peers_max) {
+        return &view->peers[view->peer_count++];
+    }
+    struct hr_peer *oldest = NULL;
+    for (uint32_t i = 0; i < view->peer_count; i++) {
         struct hr_peer *peer = &view->peers[i];
-        if (hr_partition_map_find(&view->map, peer->id) == HR_NODE_NONE &&
-            !hr_member_is_live(hr_view_member(view, peer))) {
-            slot = peer;
+        const bool is_absent = hr_partition_map_find(&view->map, peer->id) == HR_NODE_NONE &&
+                               !hr_member_is_live(hr_view_member(view, peer));
+        if (is_absent && (oldest == NULL || peer->heard_at < oldest->heard_at)) {
+            oldest = peer;
         }
     }
-    return slot == NULL && view->peer_count < view->peers_max ? &view->peers[view->peer_count++] : slot;
+    return oldest;
 }
 
 struct hr_peer *hr_view_add_peer(struct hr_view *view, uint32_t member)
