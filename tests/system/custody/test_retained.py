@@ -82,7 +82,9 @@ class Retained(case.Case):
         spent = quotas.keys(3000)
         region = self.start(spent)
         node = region.nodes[-1]
-        cluster.until("it has its copies", lambda: node.ask("status")["counters"] > 1900)
+        quotas.await_rest(region)
+        cluster.until("it has its copies",
+                      lambda: sum(one.ask("status")["counters"] for one in region.nodes) == 2 * len(spent))
         quotas.await_stored(region.nodes)
         node.stop()
         node.write(counters=1500)
