@@ -122,9 +122,11 @@ int64_t hr_counter_wait_ms(struct hr_limiter *limiter, const struct hr_touched *
     if (kept == own || wait_ms <= 0 || !hr_algorithm_is_bucket(own->algorithm) || touched->penalty.to_ppm != 0) {
         return wait_ms;
     }
-    if (wait_ms == HR_ANSWER_MAX && !touched->terms.has_max_wait) { /* it is too long to be converted */
+    /* A wait for the refill alone is computed again, so it is rounded once. Any other wait is scaled. */
+    const hr_ns now = limiter->now.steady;
+    if (!touched->terms.has_max_wait && wait_ms == hr_gcra_retry_ms(&touched->state->gcra, own, touched->cost, now)) {
         const struct hr_rule rule = {.capacity = own->capacity, .rate = kept->rate, .period_ns = kept->period_ns};
-        return hr_gcra_retry_ms(&touched->cell->state.gcra, &rule, touched->cost, limiter->now.steady);
+        return hr_min(wait_ms, hr_gcra_retry_ms(&touched->cell->state.gcra, &rule, touched->cost, now));
     }
     struct hr_u128 slow = hr_u128_mul(own->rate, kept->period_ns), fast = hr_u128_mul(kept->rate, own->period_ns);
     while (slow.hi != 0 || fast.hi != 0) {

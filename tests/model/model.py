@@ -230,14 +230,6 @@ def is_slowed(counter, rule, now):
     return isinstance(counter, Bucket) and counter.level(now) > 0 and is_slower(rule, counter.rule)
 
 
-def at_kept_rate(wait_ms, rule, kept):
-    """A wait under `rule`, for a bucket that refills by `kept`. The ratio of the rates has 64 bits."""
-    slow, fast = rule.rate * kept.period_ns, kept.rate * rule.period_ns
-    while max(slow, fast) >> 64:
-        slow, fast = div_up(slow, 2), fast // 2
-    return div_up(wait_ms * slow, fast) if wait_ms > 0 and slow < fast else wait_ms
-
-
 class Used(Counter):
     """A counter that is a sum of whole costs, each of which counts until some instant."""
 
@@ -615,10 +607,8 @@ class Limiter:
         if key in limit.lowered:
             kept = limit.counters[key]
             reset_ms = min(reset_ms, kept.reset_ms(now))
-            if retry_ms == ANSWER_MAX:
-                retry_ms = ms_up(kept.wait_ns(cost + kept.rule.capacity - limit.rule.capacity, now))
-            else:
-                retry_ms = at_kept_rate(retry_ms, limit.rule, kept.rule)
+            if retry_ms > 0:
+                retry_ms = min(retry_ms, ms_up(kept.wait_ns(cost + kept.rule.capacity - limit.rule.capacity, now)))
         return Row(limit, key, fit, counter.remaining(now), retry_ms, reset_ms, lease)
 
     def release(self, lease, steady, wall):

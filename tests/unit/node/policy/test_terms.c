@@ -508,12 +508,27 @@ static void the_wait_after_a_lowered_rate_is_the_real_one(void **state)
     }
 }
 
+/* The ratio of the two rates is no whole number, so a wait that is scaled from one to the other is rounded twice. */
+static void the_wait_after_a_lowered_rate_is_rounded_once(void **state)
+{
+    (void)state;
+    open_node(&node, "limits: [{name: a, key: org, rate: 3/s, overrides: [{when: {plan: pro}, rate: 5/s}]}]");
+    assert_true(take(&node, "org=a plan=pro", 5));
+    for (int64_t left_ms = 600; left_ms > 0; left_ms--) { /* three tokens refill at 5/s */
+        assert_false(take(&node, "org=a", 1));
+        assert_int_equal(decision.retry_after_ms, left_ms);
+        pass(HR_NS_PER_MS);
+    }
+    assert_true(take(&node, "org=a", 1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(rules_decide_without_counters, close_one),
         cmocka_unit_test_teardown(a_critical_route_needs_an_enforced_limit, close_one),
         cmocka_unit_test(the_wait_after_a_lowered_rate_is_the_real_one),
+        cmocka_unit_test_teardown(the_wait_after_a_lowered_rate_is_rounded_once, close_one),
         cmocka_unit_test_teardown(no_shortcut_passes_a_rule, close_one),
         cmocka_unit_test_teardown(spellings_of_an_address_are_one_key, close_one),
         cmocka_unit_test_teardown(each_limit_takes_its_own_cost_or_none_does, close_one),
