@@ -66,7 +66,7 @@ void hr_hub_choose(struct hr_hub *hub, hr_ns now)
             continue;
         }
         const bool is_hurried = peer->heartbeat_at == 0;
-        const bool is_probe = !is_hub && hub_time(hub, now) / HR_HEARTBEAT_NS % view->peer_count == peer->slot;
+        const bool is_probe = !is_hub && hub_time(hub, now) / HR_HEARTBEAT_NS % view->map.count == peer->node;
         if (!is_punctual(view, peer, now)) {
             path->direct_until = now + DIRECT_NS;
         }
@@ -136,7 +136,7 @@ void hr_hub_send(struct hr_hub *hub, const struct hr_peer *peer, enum hr_peer_me
     struct hr_relayed entry = {.from = hub->view->self_id, .to = peer->id, .at = now, .clock = path->clock};
     path->clock.bytes = 0;
     if (!path->is_relayed || !copy_body(kind == HR_PEER_MESSAGE_CLOCK ? &path->clock : &entry.heartbeat, body)) {
-        hr_outbox_send(hub->view->outbox, kind, peer->id, body);
+        hr_view_send(hub->view, peer, kind, (const uint8_t *)body.at, body.bytes);
     } else if (kind == HR_PEER_MESSAGE_HEARTBEAT) {
         enqueue(hub, hub->slot != HR_PEER_NONE ? hub->slot : peer->slot, &entry, now);
     }

@@ -156,7 +156,9 @@ static size_t in_flight_bytes_max(const struct copy *copy)
     if (to->out.is_active || !to->has_given) {
         return PEER_IN_FLIGHT_BYTES_MIN;
     }
-    return hr_max(IN_FLIGHT_BYTES / copy->hand->view->peer_count, PEER_IN_FLIGHT_BYTES_MIN);
+    const uint32_t other_nodes = copy->hand->view->map.count - 1U; /* only they get copies */
+    hr_assert(other_nodes > 0);
+    return hr_max(IN_FLIGHT_BYTES / other_nodes, PEER_IN_FLIGHT_BYTES_MIN);
 }
 
 /* One operation may produce a segment, in two messages at worst, with slot leases before and after it. */

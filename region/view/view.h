@@ -30,6 +30,7 @@ struct hr_peer {
     bool has_left;    /* its state in the member table is LEFT */
     bool is_gone;     /* it left while in contact and without a newer map: majorities do not count it */
     bool is_lost;     /* batches do not wait for it: it will get full copies */
+    bool is_dormant;  /* it is neither live nor in the map, and has long been silent: nothing is sent to it */
     hr_ns heard_at;   /* its last heartbeat; negative: never */
     hr_ns met_at;     /* its first heartbeat after a silence or a restart */
     hr_ns contact_at; /* its last heartbeat that said that it hears this node; negative: never */
@@ -88,6 +89,9 @@ struct hr_peer *hr_view_add_peer(struct hr_view *view, uint32_t member);
 /* Takes from the member table which peers have left. */
 void hr_view_note_left(struct hr_view *view, hr_ns now);
 
+/* Updates which peers are dormant. One that returns sends a heartbeat, or gossip reports it as live. */
+void hr_view_note_dormant(struct hr_view *view, hr_ns now);
+
 /* Finds this node and the peers in the map. Call it after either has changed. */
 void hr_view_locate(struct hr_view *view);
 
@@ -100,7 +104,7 @@ hr_node_set hr_view_contacts(const struct hr_view *view, hr_ns now);
 /* Makes a heartbeat to every peer due at once. */
 void hr_view_hurry_heartbeats(struct hr_view *view);
 
-/* A full outbox is treated as message loss. */
+/* The message is lost if the outbox is full or the peer is dormant. */
 void hr_view_send(const struct hr_view *view, const struct hr_peer *peer, enum hr_peer_message_kind kind,
                   const uint8_t *body, size_t bytes);
 

@@ -292,6 +292,7 @@ static void post(struct sim *sim, uint32_t from)
         if (to == HR_MEMBER_NONE) {
             continue;
         }
+        sim->nodes[to].addressed++;
         struct hr_sim_link *link = hr_net_link(sim->net, from, to);
         link->spread_ns = sim->faults.delay_max;
         link->loss_ppm = sim->faults.loss_percent * HR_SIM_PPM_PER_PERCENT;

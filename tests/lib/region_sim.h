@@ -53,6 +53,7 @@ struct sim_node {
     hr_ns commit_at, flush_at;
     uint64_t batch_spent[SIM_USERS], safe_spent[SIM_USERS]; /* as it was put; what is stored and copied */
     hr_ns restart_at, farewell_until;
+    uint64_t addressed; /* messages that others have sent to it, delivered or not */
 };
 
 struct sim_faults {

@@ -447,6 +447,71 @@ static void a_forgotten_node_is_not_missed_in_a_majority(void **state)
     }
 }
 
+static uint64_t sent_in_a_second(struct sim *sim, uint32_t to)
+{
+    const uint64_t before = sim->nodes[to].addressed;
+    region_run(sim, SECONDS(1));
+    return sim->nodes[to].addressed - before;
+}
+
+/* Its address may belong to another machine by now. */
+static void nothing_is_sent_to_a_node_that_left_long_ago(void **state)
+{
+    (void)state;
+    struct sim *sim = region_new(1, 4);
+    start_all(sim);
+    must_settle(sim, "at the start");
+    run_spending(sim, SECONDS(1));
+    region_crash(sim, 3);
+    run_spending(sim, SECONDS(3));
+    assert_true(sent_in_a_second(sim, 3) > 0);
+    region_forget(sim, 3);
+    region_run(sim, SECONDS(60));
+    assert_int_equal(sent_in_a_second(sim, 3), 0);
+
+    region_start(sim, 3);
+    must_settle(sim, "after its return");
+    assert_true(owned_by(sim, 3) > 0);
+    region_free(sim);
+}
+
+/* What gossip tells the other nodes about this one. */
+static void report_as(struct sim *sim, uint32_t node, enum hr_member_state state)
+{
+    for (uint32_t i = 0; i < sim->node_count; i++) {
+        if (i != node) {
+            sim->nodes[i].all[node].state = state;
+            hr_ownership_members_changed(sim->nodes[i].ownership, sim->nodes[i].fixture.now.steady);
+        }
+    }
+}
+
+static void a_node_that_was_given_up_long_ago_resumes_its_transfers(void **state)
+{
+    (void)state;
+    struct sim *sim = region_new(2, 4);
+    start_all(sim);
+    must_settle(sim, "at the start");
+    run_spending(sim, SECONDS(1));
+    region_run(sim, SECONDS(1));
+    for (uint32_t i = 0; i < 3; i++) {
+        region_cut(sim, i, 3, true);
+        region_cut(sim, 3, i, true);
+    }
+    region_run(sim, SECONDS(3));
+    report_as(sim, 3, HR_MEMBER_LEFT);
+    region_run(sim, SECONDS(60));
+    assert_int_equal(sent_in_a_second(sim, 3), 0);
+
+    region_heal(sim);
+    assert_true(sent_in_a_second(sim, 3) > 0); /* before gossip has noticed it */
+    report_as(sim, 3, HR_MEMBER_ALIVE);
+    must_settle(sim, "after its return");
+    assert_true(owned_by(sim, 3) > 0);
+    all_must_be_there(sim, "after its return");
+    region_free(sim);
+}
+
 /* True if, in this node's own view, no member can answer for the partition. */
 static bool knows_nobody(const struct sim *sim, uint32_t index, uint32_t partition)
 {
@@ -1151,6 +1216,8 @@ int main(void)
         cmocka_unit_test(a_region_with_a_dead_node_outlives_the_restart_of_the_others),
         cmocka_unit_test(nodes_keep_equally_many_copies_after_each_was_restarted),
         cmocka_unit_test(a_forgotten_node_is_not_missed_in_a_majority),
+        cmocka_unit_test(nothing_is_sent_to_a_node_that_left_long_ago),
+        cmocka_unit_test(a_node_that_was_given_up_long_ago_resumes_its_transfers),
         cmocka_unit_test(a_node_that_has_just_started_gives_nobody_up),
         cmocka_unit_test(a_node_that_returns_is_answered_at_once),
         cmocka_unit_test(a_silent_newcomer_does_not_shorten_the_deadline_for_the_owners),
