@@ -122,9 +122,10 @@ int64_t hr_counter_wait_ms(struct hr_limiter *limiter, const struct hr_touched *
     if (kept == own || wait_ms <= 0 || !hr_algorithm_is_bucket(own->algorithm) || touched->penalty.to_ppm != 0) {
         return wait_ms;
     }
-    /* A wait for the refill alone is computed again, so it is rounded once. Any other wait is scaled. */
+    /* A wait for the refill of the cell's own level is computed again, so it is rounded once. Any other is scaled. */
     const hr_ns now = limiter->now.steady;
-    if (!touched->terms.has_max_wait && wait_ms == hr_gcra_retry_ms(&touched->state->gcra, own, touched->cost, now)) {
+    const bool is_own_level = touched->state == &touched->fresh && !touched->terms.has_max_wait;
+    if (is_own_level && wait_ms == hr_gcra_retry_ms(&touched->fresh.gcra, own, touched->cost, now)) {
         const struct hr_rule rule = {.capacity = own->capacity, .rate = kept->rate, .period_ns = kept->period_ns};
         return hr_min(wait_ms, hr_gcra_retry_ms(&touched->cell->state.gcra, &rule, touched->cost, now));
     }

@@ -508,6 +508,31 @@ static void an_overdraft_is_repaid_by_those_who_borrow(void **state)
     }
 }
 
+static void an_overdraft_does_not_lengthen_the_wait_at_a_kept_rate(void **state)
+{
+    (void)state;
+    open_cluster(&cluster, FAST,
+                 "limits:\n"
+                 "- {name: pool, key: o, rate: 10/m, overrides: [{when: {plan: a}, rate: 100/m, burst: 10}]}\n"
+                 "- {name: tenant, key: u, rate: 1000/s, borrow_from: pool}\n",
+                 1);
+    struct hr_params *params = params_for("o", 0, 0);
+    add(params, "u", 0);
+    add(params, "plan", 10);
+    params->cost = 60;
+    call(0, HR_METHOD_CHARGE, params);
+    params->cost = 5;
+    assert_true(check(0, params)->allowed);
+
+    params->attribute_count--; /* the slower plan */
+    params->cost = 3;
+    const int64_t wait_ms = check(0, params)->retry_after_ms;
+    assert_in_range(wait_ms, 1700, 1800); /* three tokens at 100/m */
+    advance(&cluster, (uint32_t)wait_ms * 1000);
+    assert_true(check(0, params)->allowed);
+    close_cluster(&cluster);
+}
+
 static void a_strict_cap_refuses_waiting(void **state)
 {
     (void)state;
@@ -657,6 +682,7 @@ int main(void)
         cmocka_unit_test(a_long_queue_keeps_its_gaps),
         cmocka_unit_test(a_large_bucket_keeps_its_rate_beside_many_delayed_calls),
         cmocka_unit_test(an_overdraft_is_repaid_by_those_who_borrow),
+        cmocka_unit_test(an_overdraft_does_not_lengthen_the_wait_at_a_kept_rate),
         cmocka_unit_test(a_strict_cap_refuses_waiting),
         cmocka_unit_test(the_fallback_lets_requests_wait_in_turn),
         cmocka_unit_test(delayed_calls_conform_to_every_bucket),
