@@ -2,7 +2,7 @@
  * peers (docs/internals/adr/0063). The heartbeats and their interval are the same on either path.
  *
  * Two nodes use the hub only while both offer to. A node stops offering when it is busy, or when a heartbeat is late.
- * In each round one peer gets its heartbeat directly, so a broken link makes one late.
+ * The peers take turns to get their heartbeat directly, so a broken link makes one late.
  *
  * Message (HR_PEER_MESSAGE_RELAY), little-endian, any number of: sender 8, receiver 8, nanoseconds that it has waited
  * 4, and a clock message, which may be empty, and a heartbeat, each after its length 1.

@@ -77,7 +77,8 @@ void hr_view_note_left(struct hr_view *view, hr_ns now)
 void hr_view_note_dormant(struct hr_view *view, hr_ns now)
 {
     for (struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
-        peer->is_dormant = peer->node == HR_NODE_NONE && !hr_member_is_live(hr_view_member(view, peer)) &&
+        peer->is_dormant = peer->is_leaving && peer->node == HR_NODE_NONE &&
+                           !hr_member_is_live(hr_view_member(view, peer)) &&
                            now - hr_max(peer->heard_at, view->started_at) > DORMANT_AFTER_NS;
     }
 }

@@ -30,7 +30,7 @@ struct hr_peer {
     bool has_left;    /* its state in the member table is LEFT */
     bool is_gone;     /* it left while in contact and without a newer map: majorities do not count it */
     bool is_lost;     /* batches do not wait for it: it will get full copies */
-    bool is_dormant;  /* it is neither live nor in the map, and has long been silent: nothing is sent to it */
+    bool is_dormant;  /* it left of its own accord, and has long been silent: nothing is sent to it */
     hr_ns heard_at;   /* its last heartbeat; negative: never */
     hr_ns met_at;     /* its first heartbeat after a silence or a restart */
     hr_ns contact_at; /* its last heartbeat that said that it hears this node; negative: never */
@@ -89,7 +89,8 @@ struct hr_peer *hr_view_add_peer(struct hr_view *view, uint32_t member);
 /* Takes from the member table which peers have left. */
 void hr_view_note_left(struct hr_view *view, hr_ns now);
 
-/* Updates which peers are dormant. One that returns sends a heartbeat, or gossip reports it as live. */
+/* Updates which peers are dormant. One that returns sends a heartbeat, or gossip reports it as live. A peer that was
+ * forgotten is never dormant: it may still serve behind a cut, where only heartbeats can reach it again. */
 void hr_view_note_dormant(struct hr_view *view, hr_ns now);
 
 /* Finds this node and the peers in the map. Call it after either has changed. */

@@ -462,16 +462,17 @@ static void nothing_is_sent_to_a_node_that_left_long_ago(void **state)
     start_all(sim);
     must_settle(sim, "at the start");
     run_spending(sim, SECONDS(1));
-    region_crash(sim, 3);
+    region_leave(sim, 3);
     run_spending(sim, SECONDS(3));
-    assert_true(sent_in_a_second(sim, 3) > 0);
-    region_forget(sim, 3);
+    assert_false(sim->nodes[3].is_up);
+    region_forget(sim, 3); /* as gossip reports its farewell */
     region_run(sim, SECONDS(60));
     assert_int_equal(sent_in_a_second(sim, 3), 0);
 
     region_start(sim, 3);
     must_settle(sim, "after its return");
     assert_true(owned_by(sim, 3) > 0);
+    all_must_be_there(sim, "after its return");
     region_free(sim);
 }
 
@@ -486,7 +487,8 @@ static void report_as(struct sim *sim, uint32_t node, enum hr_member_state state
     }
 }
 
-static void a_node_that_was_given_up_long_ago_resumes_its_transfers(void **state)
+/* If each side of a cut has forgotten the other, nothing but heartbeats joins them again. */
+static void a_node_that_was_forgotten_long_ago_is_still_sent_heartbeats(void **state)
 {
     (void)state;
     struct sim *sim = region_new(2, 4);
@@ -501,10 +503,9 @@ static void a_node_that_was_given_up_long_ago_resumes_its_transfers(void **state
     region_run(sim, SECONDS(3));
     report_as(sim, 3, HR_MEMBER_LEFT);
     region_run(sim, SECONDS(60));
-    assert_int_equal(sent_in_a_second(sim, 3), 0);
+    assert_true(sent_in_a_second(sim, 3) > 0);
 
     region_heal(sim);
-    assert_true(sent_in_a_second(sim, 3) > 0); /* before gossip has noticed it */
     report_as(sim, 3, HR_MEMBER_ALIVE);
     must_settle(sim, "after its return");
     assert_true(owned_by(sim, 3) > 0);
@@ -1217,7 +1218,7 @@ int main(void)
         cmocka_unit_test(nodes_keep_equally_many_copies_after_each_was_restarted),
         cmocka_unit_test(a_forgotten_node_is_not_missed_in_a_majority),
         cmocka_unit_test(nothing_is_sent_to_a_node_that_left_long_ago),
-        cmocka_unit_test(a_node_that_was_given_up_long_ago_resumes_its_transfers),
+        cmocka_unit_test(a_node_that_was_forgotten_long_ago_is_still_sent_heartbeats),
         cmocka_unit_test(a_node_that_has_just_started_gives_nobody_up),
         cmocka_unit_test(a_node_that_returns_is_answered_at_once),
         cmocka_unit_test(a_silent_newcomer_does_not_shorten_the_deadline_for_the_owners),
