@@ -350,8 +350,7 @@ class Limiter:
                 touch.standing.strike(now.steady)
         retry_ms = 0 if fit else model.ms_up(until - now.steady) if step else counter.retry_ms(touch.cost, now)
         if is_faster and not step and retry_ms > 0:
-            retry_ms = math.ceil(retry_ms * Fraction(counter.rule.rate, counter.rule.period_ns) /
-                                 Fraction(before.rule.rate, before.rule.period_ns))
+            retry_ms = model.ms_up(before.wait_ns(touch.cost + before.rule.capacity - capacity, now))
         return {"name": spec["name"], "allowed": fit, "mode": "shadow" if touch.is_shadow else "enforce",
                 "limit": capacity, "remaining": 0 if step else counter.remaining(now), "retry_after_ms": retry_ms,
                 "reason": step and step["do"], "warns": warns,
