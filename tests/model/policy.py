@@ -433,6 +433,8 @@ class Limiter:
         was_there = False
         for touch in [self.touch(spec, op) for spec in self.policy["limits"] if spec["name"] in op["limits"]]:
             was_there |= touch.counter.reset_ns(self.now) > 0 or not touch.standing.is_clear(self.now.steady)
+            if isinstance(touch.counter, model.Quota):
+                self.ledger[touch.place, touch.counter.current(self.now)] = 0
             self.counters.pop(touch.place, None)
             del self.standings[touch.place]
         return {"reset": was_there}
