@@ -8,7 +8,7 @@
 
 /* How long a node that lost its store waits for the others to reassign its partitions. They need about 1.5 s. */
 #define STORE_LOST_WAIT_NS (5 * HR_NS_PER_S)
-/* How long that node then tries to evict itself. It may have to abstain from votes for the first 5 s (voter.c). */
+/* How long that node then looks for an heir. It may have to abstain from votes for the first 5 s (voter.c). */
 #define EVICTION_WAIT_NS (10 * HR_NS_PER_S)
 /* How long a node waits for silent members that could confirm its map. The region has no majority meanwhile. */
 #define CONFIRMATION_WAIT_NS (60 * HR_NS_PER_S)
@@ -236,23 +236,26 @@ void hr_ownership_confirm_map(struct hr_ownership *ownership, hr_ns now)
     }
 }
 
-/* A node that lost its store waits for silent members, which have the copies. It continues with empty partitions if
- * they have all left, or if a majority has long been present without evicting it, as when all have lost their
- * stores. */
+/* A node that lost its store waits for the members that have the copies: silent ones, and those that could take over
+ * once the region can vote. It continues with empty partitions if they have all left, or if a majority has long been
+ * present without an heir among them, as when all have lost their stores. */
 void hr_ownership_await_eviction(struct hr_ownership *ownership, hr_ns now)
 {
     struct hr_view *view = &ownership->view;
-    hr_node_set heard = 0, remaining = 0;
+    hr_node_set heard = 0, remaining = 0, heirs = 0;
     for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
         heard |= hr_peer_is_heard(peer, HR_LEASE_NS, now) ? hr_node_bit(peer->node) : 0;
         remaining |= peer->has_left ? 0 : hr_node_bit(peer->node);
+        heirs |= hr_peer_is_in_contact(peer, now) && !peer->is_leaving ? hr_node_bit(peer->node) : 0;
     }
     bool have_left = remaining == 0 && now - view->started_at >= HR_OWNERSHIP_SEEKS_NS;
-    if (view->is_unconfirmed ||
-        (!have_left && (heard == 0 || !hr_view_is_majority(view, heard | hr_node_bit(view->self))))) {
+    const bool has_majority = heard != 0 && hr_view_is_majority(view, heard | hr_node_bit(view->self));
+    if (view->is_unconfirmed || (!have_left && (heirs != 0 || !has_majority))) {
         ownership->eviction_due_at = now + EVICTION_WAIT_NS;
     } else if (have_left || now >= ownership->eviction_due_at) {
         view->has_lost_store = false;
+        hr_estimates_mark_partition(hr_limiter_estimates(ownership->holdings.limiters[0]), HR_ALL_PARTITIONS,
+                                    HR_CAUSE_LOST_STORE);
         adopt_parts(ownership, &view->map, now);
         hr_handover_review(&ownership->handover);
         hr_save_marks_note(&ownership->changes, true);

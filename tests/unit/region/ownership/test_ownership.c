@@ -941,6 +941,39 @@ static void a_vote_that_ends_a_move_waits_for_the_counters(void **state)
 }
 
 /* Node 1 has the lower id. */
+/* No commit of the other nodes ends meanwhile, so they cannot vote. */
+static void run_with_hung_disks(struct sim *sim, uint32_t spared, hr_ns ns)
+{
+    for (const hr_ns end = sim->now + ns; sim->now < end;) {
+        region_run(sim, SIM_STEP_NS);
+        for (uint32_t i = 0; i < sim->node_count; i++) {
+            if (i != spared) {
+                sim->nodes[i].commit_at = end;
+            }
+        }
+    }
+}
+
+static void a_node_without_its_store_waits_for_standbys_that_cannot_vote_yet(void **state)
+{
+    (void)state;
+    for (uint32_t lost = 0; lost < 3; lost++) {
+        struct sim *sim = region_new(1 + lost, 3);
+        start_all(sim);
+        must_settle(sim, "at the start");
+        run_spending(sim, SECONDS(2));
+        region_run(sim, SECONDS(1));
+        region_crash(sim, lost);
+        region_wipe(sim, lost);
+        region_start(sim, lost);
+        run_with_hung_disks(sim, lost, SECONDS(30));
+        assert_int_equal(hr_ownership_counts(sim->nodes[lost].ownership, 0).held, 0);
+        must_settle(sim, "after the loss");
+        all_must_be_there(sim, "after the loss");
+        region_free(sim);
+    }
+}
+
 static void a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_too(void **state)
 {
     (void)state;
@@ -1229,6 +1262,7 @@ int main(void)
         cmocka_unit_test(a_node_that_is_needed_for_a_majority_evicts_itself_without_its_store),
         cmocka_unit_test(an_owner_whose_store_missed_a_hand_over_has_the_copies),
         cmocka_unit_test(a_vote_that_ends_a_move_waits_for_the_counters),
+        cmocka_unit_test(a_node_without_its_store_waits_for_standbys_that_cannot_vote_yet),
         cmocka_unit_test(a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_too),
         cmocka_unit_test(nodes_without_their_stores_vote_once_they_have_heard_all),
         cmocka_unit_test(an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves),
