@@ -34,7 +34,7 @@ static void commit(struct hr_sim *sim, uint32_t node, const struct hr_store_batc
     member->is_committing = true;
     member->built_at = now.steady;
     if (batch->put_count == 0) { /* deletes alone show nothing of what has changed */
-        member->whole_from = now.steady + 1;
+        member->whole_from = hr_max(member->whole_from, now.steady + 1);
     }
     hr_sim_put(sim, sim->at + took_ns, HR_SIM_SYNC, node, member->node.boots);
 }
