@@ -250,7 +250,9 @@ void hr_ownership_await_eviction(struct hr_ownership *ownership, hr_ns now)
     }
     bool have_left = remaining == 0 && now - view->started_at >= HR_OWNERSHIP_SEEKS_NS;
     const bool has_majority = heard != 0 && hr_view_is_majority(view, heard | hr_node_bit(view->self));
-    if (view->is_unconfirmed || (!have_left && (heirs != 0 || !has_majority))) {
+    /* The planner accepts only an heir that a majority hears, and withdrawn nodes report that they hear nobody. */
+    const bool has_heir = heirs != 0 && hr_view_is_majority(view, hr_view_contacts(view, now));
+    if (view->is_unconfirmed || (!have_left && (has_heir || !has_majority))) {
         ownership->eviction_due_at = now + EVICTION_WAIT_NS;
     } else if (have_left || now >= ownership->eviction_due_at) {
         view->has_lost_store = false;

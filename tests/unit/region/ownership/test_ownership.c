@@ -940,7 +940,6 @@ static void a_vote_that_ends_a_move_waits_for_the_counters(void **state)
     region_free(sim);
 }
 
-/* Node 1 has the lower id. */
 /* No commit of the other nodes ends meanwhile, so they cannot vote. */
 static void run_with_hung_disks(struct sim *sim, uint32_t spared, hr_ns ns)
 {
@@ -974,6 +973,25 @@ static void a_node_without_its_store_waits_for_standbys_that_cannot_vote_yet(voi
     }
 }
 
+static void a_region_goes_on_however_many_stores_it_has_lost(void **state)
+{
+    (void)state;
+    for (uint32_t lost = 2; lost <= 4; lost++) {
+        struct sim *sim = region_new(lost, 5);
+        start_all(sim);
+        must_settle(sim, "at the start");
+        for (uint32_t i = 0; i < lost; i++) {
+            region_crash(sim, i);
+            region_wipe(sim, i);
+        }
+        start_all(sim);
+        region_run(sim, SECONDS(16));
+        must_settle(sim, "after the loss");
+        region_free(sim);
+    }
+}
+
+/* Node 1 has the lower id. */
 static void a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_too(void **state)
 {
     (void)state;
@@ -1263,6 +1281,7 @@ int main(void)
         cmocka_unit_test(an_owner_whose_store_missed_a_hand_over_has_the_copies),
         cmocka_unit_test(a_vote_that_ends_a_move_waits_for_the_counters),
         cmocka_unit_test(a_node_without_its_store_waits_for_standbys_that_cannot_vote_yet),
+        cmocka_unit_test(a_region_goes_on_however_many_stores_it_has_lost),
         cmocka_unit_test(a_node_without_its_store_waits_for_the_copies_unless_they_are_lost_too),
         cmocka_unit_test(nodes_without_their_stores_vote_once_they_have_heard_all),
         cmocka_unit_test(an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves),
