@@ -4,9 +4,8 @@
 
 #include "base/assert.h"
 #include "base/feature_level.h"
-#include "base/minmax.h"
 
-#define DORMANT_AFTER_NS (60 * HR_NS_PER_S)
+#define DEPARTED_AFTER_NS (60 * HR_NS_PER_S)
 
 /* The member's slot, or else an unused one, or else that of the peer that has been silent longest among those that are
  * neither live nor in the map. NULL: there are more nodes than slots, and the others form the region.
@@ -74,12 +73,12 @@ void hr_view_note_left(struct hr_view *view, hr_ns now)
     }
 }
 
-void hr_view_note_dormant(struct hr_view *view, hr_ns now)
+void hr_view_note_departed(struct hr_view *view, hr_ns now)
 {
     for (struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
-        peer->is_dormant = peer->is_leaving && peer->node == HR_NODE_NONE &&
-                           !hr_member_is_live(hr_view_member(view, peer)) &&
-                           now - hr_max(peer->heard_at, view->started_at) > DORMANT_AFTER_NS;
+        peer->is_departed = peer->is_leaving && peer->node == HR_NODE_NONE &&
+                            !hr_member_is_live(hr_view_member(view, peer)) &&
+                            !hr_peer_is_heard(peer, DEPARTED_AFTER_NS, now);
     }
 }
 
@@ -145,7 +144,7 @@ void hr_view_hurry_heartbeats(struct hr_view *view)
 void hr_view_send(const struct hr_view *view, const struct hr_peer *peer, enum hr_peer_message_kind kind,
                   const uint8_t *body, size_t bytes)
 {
-    if (!peer->is_dormant) {
+    if (!peer->is_departed) {
         hr_outbox_send(view->outbox, kind, peer->id, (struct hr_span){(const char *)body, bytes});
     }
 }

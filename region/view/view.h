@@ -30,7 +30,7 @@ struct hr_peer {
     bool has_left;    /* its state in the member table is LEFT */
     bool is_gone;     /* it left while in contact and without a newer map: majorities do not count it */
     bool is_lost;     /* batches do not wait for it: it will get full copies */
-    bool is_dormant;  /* it left of its own accord, and has long been silent: nothing is sent to it */
+    bool is_departed; /* it left of its own accord, and has long been silent: nothing is sent to it */
     hr_ns heard_at;   /* its last heartbeat; negative: never */
     hr_ns met_at;     /* its first heartbeat after a silence or a restart */
     hr_ns contact_at; /* its last heartbeat that said that it hears this node; negative: never */
@@ -89,9 +89,9 @@ struct hr_peer *hr_view_add_peer(struct hr_view *view, uint32_t member);
 /* Takes from the member table which peers have left. */
 void hr_view_note_left(struct hr_view *view, hr_ns now);
 
-/* Updates which peers are dormant. One that returns sends a heartbeat, or gossip reports it as live. A peer that was
- * forgotten is never dormant: it may still serve behind a cut, where only heartbeats can reach it again. */
-void hr_view_note_dormant(struct hr_view *view, hr_ns now);
+/* Updates which peers have departed. One that returns sends a heartbeat, or gossip reports it as live. A peer that was
+ * forgotten does not count: it may still serve behind a cut, where only heartbeats can reach it again. */
+void hr_view_note_departed(struct hr_view *view, hr_ns now);
 
 /* Finds this node and the peers in the map. Call it after either has changed. */
 void hr_view_locate(struct hr_view *view);
@@ -105,7 +105,7 @@ hr_node_set hr_view_contacts(const struct hr_view *view, hr_ns now);
 /* Makes a heartbeat to every peer due at once. */
 void hr_view_hurry_heartbeats(struct hr_view *view);
 
-/* The message is lost if the outbox is full or the peer is dormant. */
+/* The message is lost if the outbox is full or the peer has departed. */
 void hr_view_send(const struct hr_view *view, const struct hr_peer *peer, enum hr_peer_message_kind kind,
                   const uint8_t *body, size_t bytes);
 
