@@ -11,6 +11,8 @@ headroom_test(model/quick run.py $<TARGET_FILE:model_stream> --seed 1 --decision
 headroom_test(model/idle_release run.py $<TARGET_FILE:model_stream> --seed 4291600775 --episode 40)
 # A quota in shadow is in debt, and a check costs 0.
 headroom_test(model/shadow_debt run.py $<TARGET_FILE:model_stream> --seed 2 --episode 19)
+# The same after a reload in the next period, from which the wall clock steps back.
+headroom_test(model/shadow_debt_reloaded run.py $<TARGET_FILE:model_stream> --seed 150743511 --episode 17)
 # A dormant quota returns with another calendar, after its period has ended.
 headroom_test(model/dormant_quota run.py $<TARGET_FILE:model_stream> --seed 3448099732 --episode 204)
 # A limit is lowered and then raised, and a bucket that has kept its first rate gets a peek.

@@ -181,6 +181,10 @@ class Counter:
         """Debt denies even a cost of 0. A counter that is only above a lowered capacity has none."""
         return self.has_excess and not self.fits(0, now)
 
+    def keeps_debt(self, now):
+        """True if the counter takes debt into a reload."""
+        return self.owes(now)
+
     def wake(self, rule, now):
         """Called on a dormant counter before it gets the rule of its limit. False: it has expired."""
         return self.reset_ns(now) > 0
@@ -292,6 +296,10 @@ class Quota(Used):
 
     def reset_ns(self, now):
         return self.wait_ns(0, now) if self.used(now) else 0
+
+    def keeps_debt(self, now):
+        """Also after its period: if the wall clock steps back, that period counts again, with its debt."""
+        return self.has_excess and self.spent > self.rule.capacity
 
     def is_kept_dormant(self, now):
         """A dormant count has no time zone. Unless it was in UTC, it stays until its period is over in every zone."""
@@ -502,7 +510,7 @@ class Limit:
     def convert(self, key, now):
         counter = self.counters[key]
         if key not in self.lowered:
-            counter.has_excess = counter.owes(now)
+            counter.has_excess = counter.keeps_debt(now)
         if is_slowed(counter, self.rule, now) and counter.level(now) > self.rule.capacity * counter.rule.period_ns:
             self.lowered.add(key)
         if key not in self.lowered:
