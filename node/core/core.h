@@ -176,8 +176,8 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now);
  * done; the driver may then drain the core and stop. A node whose name another node has taken returns true at once. */
 bool hr_core_leave(struct hr_core *core, struct hr_now now);
 
-/* Call it whenever hr_core_leave returns false. True if no partition has been handed over for 10 s: the driver should
- * drain the core and stop all the same. */
+/* Call it whenever hr_core_leave returns false. True if no partition has been handed over or received for 10 s: the
+ * driver should drain the core and stop all the same. */
 bool hr_core_is_leave_stalled(struct hr_core *core, hr_ns now);
 
 /* Like hr_shard_drain. Call it when no more requests will come and the store has answered every ticket. Later batches

@@ -229,7 +229,11 @@ static bool leave(struct hr_node_state *node, struct hr_now now)
     bool has_no_blocks = stop_hot_counters(node, now.steady);
     if (!hr_ownership_leave(node->ownership, now.steady)) {
         hr_node_hurry_flushes(node, now.steady);
-        return has_no_blocks && hr_ownership_is_last(node->ownership) && hr_node_may_stop(node, now.steady);
+        if (!has_no_blocks || !hr_ownership_is_last(node->ownership) || !hr_node_may_stop(node, now.steady)) {
+            return false;
+        }
+        hr_ownership_stop(node->ownership);
+        return true;
     }
     if (!has_no_blocks || !hr_node_may_leave(node, now.steady)) {
         return false;
@@ -246,13 +250,15 @@ bool hr_core_leave(struct hr_core *core, struct hr_now now)
     return core->is_alone || !hr_core_is_first(core) || leave(hr_node_to_change(core), now);
 }
 
-/* The timeout restarts with each partition handed over, because tens of millions of counters take longer than it. */
+/* The timeout restarts with each partition handed over or received, because tens of millions of counters take longer
+ * than it. */
 bool hr_core_is_leave_stalled(struct hr_core *core, hr_ns now)
 {
     struct hr_node_state *node = hr_node_to_change(core);
-    const uint64_t given = hr_ownership_counts(core->ownership, now).given;
-    if (node->leave.stalls_at == 0 || node->leave.given != given) {
-        node->leave.given = given;
+    const struct hr_ownership_counts counts = hr_ownership_counts(core->ownership, now);
+    const uint64_t moved = counts.given + counts.taken;
+    if (node->leave.stalls_at == 0 || node->leave.moved != moved) {
+        node->leave.moved = moved;
         node->leave.stalls_at = now + LEAVE_STALL_NS;
     }
     return now >= node->leave.stalls_at;

@@ -88,7 +88,7 @@ struct hr_node_state {
     struct hr_placement_check placement_check;
     struct hr_catch_up catch_up;
     struct {
-        uint64_t given;  /* partitions handed over, when last checked */
+        uint64_t moved;  /* partitions handed over or received, when last checked */
         hr_ns stalls_at; /* 0: not leaving */
     } leave;
     bool has_left;

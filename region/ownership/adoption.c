@@ -282,7 +282,8 @@ static void forget_map(struct hr_ownership *ownership, hr_ns now)
 void hr_ownership_offer(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
 {
     struct hr_view *view = &ownership->view;
-    if (!hr_partition_map_outranks(map->cluster_id, map->version, view->map.cluster_id, view->map.version)) {
+    if (view->is_stopping ||
+        !hr_partition_map_outranks(map->cluster_id, map->version, view->map.cluster_id, view->map.version)) {
         return;
     }
     hr_node_set others = hr_partition_map_all(map) & ~hr_node_bit(hr_partition_map_find(map, view->self_id));

@@ -51,7 +51,7 @@ void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partitio
 /* Adopts a map that this node has decided, and sends it to the peers. */
 void hr_ownership_announce(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now);
 
-/* Adopts a map that a peer has announced, if it supersedes the current one. */
+/* Adopts a map that a peer has announced, if it supersedes the current one and this node is not stopping. */
 void hr_ownership_offer(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now);
 
 /* Call in each tick while the view is unconfirmed. */

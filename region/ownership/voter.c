@@ -53,7 +53,7 @@ bool hr_voter_may_vote(const struct hr_voter *voter, hr_ns now)
     const struct hr_view *view = voter->view;
     bool is_forgetful =
         view->map.version == voter->forgetful_version && now < voter->forgetful_until && !are_old_votes_void(view);
-    return view->self != HR_NODE_NONE && !is_forgetful && !view->is_unconfirmed &&
+    return view->self != HR_NODE_NONE && !is_forgetful && !view->is_unconfirmed && !view->is_stopping &&
            (voter->changes->has_store || now - view->started_at > HR_LAPSE_NS);
 }
 

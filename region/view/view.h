@@ -57,6 +57,7 @@ struct hr_view {
     uint64_t self_id;
     uint8_t self; /* index in the map, or HR_NODE_NONE */
     bool is_leaving;
+    bool is_stopping;                     /* see hr_ownership_stop */
     enum hr_layout wanted_layout, layout; /* that it agrees to, and in force */
     uint8_t backlog;                      /* for its heartbeats */
     uint64_t first_version;               /* of the first map that it has adopted in this run; 0: none */

@@ -15,7 +15,8 @@
 struct trial {
     struct world *world;
     uint64_t quota, spent[CUSTOMERS];
-    bool is_closed[NODES]; /* to clients */
+    bool is_closed[NODES];   /* to clients */
+    uint32_t deaf_ms[NODES]; /* a node receives nothing for this long after a stop begins, as on a busy machine */
 };
 
 static struct trial trial;
@@ -81,9 +82,10 @@ static bool continue_stop(uint32_t index, uint32_t ms, uint32_t *left_ms)
     return cluster->cores[index] == NULL;
 }
 
-/* The nodes stop within `spread_ms`, and return 2 to 6 s apart. */
-static void restart(uint32_t nodes, uint32_t spread_ms)
+/* The nodes begin to stop within `spread_ms`. */
+static void stop(uint32_t nodes, uint32_t spread_ms)
 {
+    struct cluster *cluster = &trial.world->cluster;
     uint32_t left_ms[NODES] = {0}, begin_ms[NODES];
     for (uint32_t i = 0; i < NODES; i++) {
         begin_ms[i] = below(spread_ms);
@@ -93,9 +95,15 @@ static void restart(uint32_t nodes, uint32_t spread_ms)
             if ((running >> i & 1) != 0 && ms > begin_ms[i] && continue_stop(i, ms, &left_ms[i])) {
                 running &= ~(1U << i);
             }
+            cluster->is_deaf[i] = running != 0 && ms < trial.deaf_ms[i];
         }
         load(1);
     }
+}
+
+/* The nodes return 2 to 6 s apart. */
+static void start(uint32_t nodes)
+{
     for (uint32_t i = 0; i < NODES; i++) {
         if ((nodes >> i & 1) != 0) {
             load(2000 + below(4000));
@@ -104,6 +112,12 @@ static void restart(uint32_t nodes, uint32_t spread_ms)
         }
     }
     load(5000);
+}
+
+static void restart(uint32_t nodes, uint32_t spread_ms)
+{
+    stop(nodes, spread_ms);
+    start(nodes);
 }
 
 static uint64_t left_in(uint32_t region, uint32_t customer)
@@ -200,6 +214,80 @@ static void a_stopping_node_preallocates_nothing(void **state)
     spend_the_rest();
 }
 
+static uint64_t given_by(uint32_t index)
+{
+    const struct cluster *cluster = &trial.world->cluster;
+    return hr_ownership_counts(hr_core_ownership(cluster->cores[index]), cluster_now(cluster, index).steady).given;
+}
+
+/* The first region gets no more requests, because a deaf node would lose the answers to some that were charged. */
+static void begin_idle_with_slow_disks(void)
+{
+    begin(6, 4000);
+    trial.world->cluster.store_ns = MS(20);
+    for (uint32_t i = 0; i < NODES_EACH; i++) {
+        trial.is_closed[i] = true;
+    }
+    load(500);
+}
+
+/* The last node of the region is evicted before it returns. */
+static void assert_reboot_costs_nothing(void)
+{
+    const struct cluster *cluster = &trial.world->cluster;
+    restart(ALL_NODES, 1);
+    for (uint32_t i = 0; i < NODES_EACH; i++) {
+        assert_int_equal(hr_cap_keeper_forfeited(hr_core_caps(cluster->cores[i]), cluster_now(cluster, i)), 0);
+    }
+    spend_the_rest();
+}
+
+/* The region stops while a restarted node gets its partitions back, and one node loses contact for 2.5 s. */
+static void a_stop_finishes_a_move_despite_a_short_silence(void **state)
+{
+    (void)state;
+    const uint32_t last = NODES_EACH - 1;
+    for (uint32_t deaf = 0; deaf < NODES_EACH; deaf++) {
+        begin_idle_with_slow_disks();
+        stop(1U << last, 1);
+        cluster_boot(&trial.world->cluster, last);
+        for (uint64_t ms = 0, before = given_by(0); given_by(0) == before; ms++) {
+            assert_true(ms < 10000);
+            load(1);
+        }
+        trial.deaf_ms[deaf] = 2500;
+        assert_reboot_costs_nothing();
+    }
+}
+
+/* The leader hears late that the others are leaving too, and plans to hand its partitions to them. */
+static void no_move_begins_to_a_node_that_is_shutting_down(void **state)
+{
+    (void)state;
+    for (uint32_t deaf = 0; deaf < NODES_EACH; deaf++) {
+        begin_idle_with_slow_disks();
+        trial.deaf_ms[deaf] = 340;
+        assert_reboot_costs_nothing();
+    }
+}
+
+/* Otherwise the new owner would stop in the middle of a move that takes more than 10 s. */
+static void receiving_partitions_restarts_the_timeout_of_a_stop(void **state)
+{
+    (void)state;
+    begin(6, 4000);
+    struct cluster *cluster = &trial.world->cluster;
+    stop(1U, 1);
+    cluster_boot(cluster, 0);
+    assert_false(hr_core_is_leave_stalled(cluster->cores[0], cluster_now(cluster, 0).steady));
+    load(11000);
+    assert_int_equal(given_by(0), 0);
+    assert_false(hr_core_is_leave_stalled(cluster->cores[0], cluster_now(cluster, 0).steady));
+    load(11000);
+    assert_true(hr_core_is_leave_stalled(cluster->cores[0], cluster_now(cluster, 0).steady));
+    close_world(trial.world);
+}
+
 /* The lender reports all that it ever sent, and the borrower no longer knows that it has spent it. */
 static void a_reclaimed_share_does_not_get_its_loans_again(void **state)
 {
@@ -272,6 +360,9 @@ int main(void)
         cmocka_unit_test(loans_in_transit_arrive_after_a_reboot),
         cmocka_unit_test(an_interrupted_loan_arrives_unasked),
         cmocka_unit_test(a_stopping_node_preallocates_nothing),
+        cmocka_unit_test(a_stop_finishes_a_move_despite_a_short_silence),
+        cmocka_unit_test(no_move_begins_to_a_node_that_is_shutting_down),
+        cmocka_unit_test(receiving_partitions_restarts_the_timeout_of_a_stop),
         cmocka_unit_test(a_reclaimed_share_does_not_get_its_loans_again),
         cmocka_unit_test(busy_regions_do_not_lend_back_and_forth),
         cmocka_unit_test(random_faults_cost_nothing),
