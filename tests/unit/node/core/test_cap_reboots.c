@@ -271,6 +271,31 @@ static void no_move_begins_to_a_node_that_is_shutting_down(void **state)
     }
 }
 
+/* Two nodes hear late of the third one's stop, and agree on moves to it. It ignores them, so they need not wait. */
+static void a_stop_does_not_wait_for_a_node_that_has_stopped(void **state)
+{
+    (void)state;
+    for (uint32_t early = 0; early < NODES_EACH; early++) {
+        begin_idle_with_slow_disks();
+        struct cluster *cluster = &trial.world->cluster;
+        const hr_ns began = cluster->now.steady;
+        cluster->is_mute[early] = true;
+        for (uint32_t ms = 0; ms < 400; ms++) {
+            for (uint32_t i = 0; i < NODES_EACH; i++) {
+                if (i == early || ms == 0) {
+                    (void)hr_core_leave(cluster->cores[i], cluster_now(cluster, i));
+                }
+            }
+            load(1);
+        }
+        cluster->is_mute[early] = false;
+        stop(ALL_NODES, 1);
+        assert_in_range(cluster->now.steady - began, 0, MS(5000));
+        start(ALL_NODES);
+        spend_the_rest();
+    }
+}
+
 /* Otherwise the new owner would stop in the middle of a move that takes more than 10 s. */
 static void receiving_partitions_restarts_the_timeout_of_a_stop(void **state)
 {
@@ -362,6 +387,7 @@ int main(void)
         cmocka_unit_test(a_stopping_node_preallocates_nothing),
         cmocka_unit_test(a_stop_finishes_a_move_despite_a_short_silence),
         cmocka_unit_test(no_move_begins_to_a_node_that_is_shutting_down),
+        cmocka_unit_test(a_stop_does_not_wait_for_a_node_that_has_stopped),
         cmocka_unit_test(receiving_partitions_restarts_the_timeout_of_a_stop),
         cmocka_unit_test(a_reclaimed_share_does_not_get_its_loans_again),
         cmocka_unit_test(busy_regions_do_not_lend_back_and_forth),
