@@ -212,7 +212,7 @@ void hr_ownership_announce(struct hr_ownership *ownership, const struct hr_parti
 void hr_ownership_confirm_map(struct hr_ownership *ownership, hr_ns now)
 {
     struct hr_view *view = &ownership->view;
-    hr_node_set present = hr_node_bit(view->self), voters = 0, left = 0;
+    hr_node_set present = hr_node_bit(view->self), voters = 0, leaving = 0, left = 0;
     bool has_lease = false;
     for (const struct hr_peer *peer = view->peers; peer < view->peers + view->peer_count; peer++) {
         if (hr_view_is_shared(view, peer) && hr_peer_is_heard(peer, HR_LEASE_NS, now)) {
@@ -220,9 +220,12 @@ void hr_ownership_confirm_map(struct hr_ownership *ownership, hr_ns now)
             voters |= peer->is_mute ? 0 : hr_node_bit(peer->node);
             has_lease |= peer->has_lease && !peer->is_mute;
         }
+        leaving |= peer->is_leaving ? hr_node_bit(peer->node) : 0;
         left |= peer->has_left ? hr_node_bit(peer->node) : 0;
     }
-    const bool is_in_vain = hr_view_is_majority(view, (present | left) & ~voters);
+    /* A peer that is shutting down abstains too, but it can confirm the map after its next start. */
+    const hr_node_set unable_to_confirm = ((present & ~leaving) | left) & ~voters;
+    const bool is_in_vain = hr_view_is_majority(view, unable_to_confirm);
     if (!may_have_shares(ownership) || has_lease || !hr_view_is_majority(view, ~voters)) {
         view->is_unconfirmed = false;
         hr_save_marks_note(&ownership->changes, true);

@@ -244,6 +244,35 @@ static void a_reboot_with_a_wiped_and_a_late_node_forfeits_only_what_was_wiped(v
     }
 }
 
+/* The intact node abstains while it shuts down. It can still confirm the map after its next start. */
+static void a_stop_during_the_wait_for_a_late_node_forfeits_only_what_was_wiped(void **state)
+{
+    (void)state;
+    struct world *world = open_region_of(3);
+    struct cluster *cluster = &world->cluster;
+    const uint32_t wiped = held_by(world, 1);
+    for (uint32_t i = 0; i < 3; i++) {
+        end_boot(world, i, i != 1);
+    }
+    boot(world, 0, 2);
+    idle(world, 20000);
+    bool has_left[2] = {false, false};
+    for (int ms = 0; !has_left[0] || !has_left[1]; ms++) {
+        assert_true(ms < 10000);
+        for (uint32_t i = 0; i < 2; i++) {
+            has_left[i] = has_left[i] || hr_core_leave(cluster->cores[i], cluster_now(cluster, i));
+        }
+        idle(world, 1);
+    }
+    idle(world, HR_FAREWELL_NS / HR_NS_PER_MS);
+    end_boot(world, 0, true);
+    end_boot(world, 1, true);
+    boot(world, 0, 3);
+    assert_true(press(world, 25) >= CUSTOMERS * COST);
+    assert_int_equal(forfeited(world), wiped);
+    close_world(world);
+}
+
 static void the_operator_may_keep_the_shares_that_the_survivor_has(void **state)
 {
     (void)state;
@@ -408,6 +437,7 @@ int main(void)
         cmocka_unit_test(a_second_outdated_survivor_returns_after_three_empty_nodes_have_evicted_it),
         cmocka_unit_test(one_empty_node_does_not_wait_for_ever),
         cmocka_unit_test(a_reboot_with_a_wiped_and_a_late_node_forfeits_only_what_was_wiped),
+        cmocka_unit_test(a_stop_during_the_wait_for_a_late_node_forfeits_only_what_was_wiped),
         cmocka_unit_test(the_operator_may_keep_the_shares_that_the_survivor_has),
         cmocka_unit_test(the_next_period_is_whole_and_outlasts_a_restart_and_a_failover),
     };
