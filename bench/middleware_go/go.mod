@@ -1,6 +1,6 @@
 module headroom.example/bench
 
-go 1.26.0
+go 1.27
 
 replace headroom.example/headroom => ../../clients/go
 
@@ -13,9 +13,9 @@ require (
 require (
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/dchest/siphash v1.2.3 // indirect
-	github.com/felixge/httpsnoop v1.0.4 // indirect
-	github.com/philhofer/fwd v1.2.0 // indirect
-	github.com/tinylib/msgp v1.5.0 // indirect
+	github.com/felixge/httpsnoop v1.1.0 // indirect
+	github.com/philhofer/fwd v1.2.1 // indirect
+	github.com/tinylib/msgp v1.6.5 // indirect
 	go.uber.org/atomic v1.12.0 // indirect
-	golang.org/x/sys v0.50.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
 )

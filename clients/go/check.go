@@ -145,11 +145,9 @@ func (c *Client) decideMany(params []wire.Params) ([]result, error) {
 		r.inDoubt, r.node, r.result = batch.inDoubt, batch.node, encoded[i]
 		errorText, _ := outcomeOf(r, field("error", (*wire.Value).Text))
 		if r.answer(encoded[i], errorText); !r.done {
-			retries.Add(1)
-			go func() {
-				defer retries.Done()
+			retries.Go(func() {
 				c.region.complete(r)
-			}()
+			})
 		}
 	}
 	retries.Wait()

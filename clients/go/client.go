@@ -202,12 +202,10 @@ func run[T any](ctx context.Context, c *Client, work func() (T, error), undo fun
 func (c *Client) cleanUp(work func()) {
 	ctx, cancel := context.WithTimeout(context.Background(), c.cfg.patience())
 	defer cancel()
-	c.calls.Add(1)
-	go func() {
-		defer c.calls.Done()
+	c.calls.Go(func() {
 		defer cancel()
 		work()
-	}()
+	})
 	<-ctx.Done()
 }
 

@@ -51,11 +51,9 @@ func wantError(t *testing.T, err, want error) {
 func concurrently(n int, work func(i int)) {
 	var wg sync.WaitGroup
 	for i := range n {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			work(i)
-		}()
+		})
 	}
 	wg.Wait()
 }
@@ -83,10 +81,10 @@ func TestCallsShareOneConnection(t *testing.T) {
 	client := nodetest.Client(t, headroom.Config{}, relay.Address)
 	var admitted atomic.Int64
 	concurrently(300, func(i int) {
-		if d, _ := client.Check(nodetest.Context(t), key); d.Allowed {
+		if d, _ := client.Check(t.Context(), key); d.Allowed {
 			admitted.Add(1)
 		}
-		d, err := client.Throttle(nodetest.Context(t), fmt.Sprint(i), "1/d", headroom.Burst(int64(i+1)))
+		d, err := client.Throttle(t.Context(), fmt.Sprint(i), "1/d", headroom.Burst(int64(i+1)))
 		if err != nil || d.Limits[0].Remaining != int64(i) {
 			t.Errorf("call %d got another's answer: %+v, %v", i, d, err)
 		}
@@ -110,7 +108,7 @@ func TestCancelledInFlight(t *testing.T) {
 			node := nodetest.Start(t, limits)
 			relay := nodetest.NewRelay(t, node)
 			client := nodetest.Client(t, headroom.Config{}, relay.Address)
-			ctx, cancel := context.WithCancel(nodetest.Context(t))
+			ctx, cancel := context.WithCancel(t.Context())
 			errs := make(chan error)
 			relay.Hold.Lock()
 			go func() {
@@ -126,7 +124,7 @@ func TestCancelledInFlight(t *testing.T) {
 			observer := nodetest.Client(t, headroom.Config{}, node)
 			wantUsed(t, observer, "daily", test.charged)
 			wantUsed(t, observer, "slots", 0)
-			_, err := client.Check(nodetest.Context(t), key)
+			_, err := client.Check(t.Context(), key)
 			wantError(t, err, headroom.ErrClosed)
 		})
 	}
@@ -140,7 +138,7 @@ func TestImpatientCallersLeaveASilentNode(t *testing.T) {
 	concurrently(16, func(int) { // Each client starts at a random node.
 		client := nodetest.Client(t, headroom.Config{Timeout: 2 * time.Second}, silent.Addr().String(), node)
 		for deadline := time.Now().Add(nodetest.Patience); time.Now().Before(deadline); {
-			ctx, cancel := context.WithTimeout(nodetest.Context(t), 100*time.Millisecond)
+			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 			d, _ := client.Check(ctx, key)
 			if cancel(); d.Node != "" {
 				return
@@ -152,34 +150,34 @@ func TestImpatientCallersLeaveASilentNode(t *testing.T) {
 
 func TestOutageIsAnErrorOfTheRightKind(t *testing.T) {
 	const nobody = "127.0.0.1:1"
-	_, err := nodetest.Client(t, headroom.Config{Fail: headroom.FailError}, nobody).Check(nodetest.Context(t), key)
+	_, err := nodetest.Client(t, headroom.Config{Fail: headroom.FailError}, nobody).Check(t.Context(), key)
 	wantError(t, err, headroom.ErrUnavailable)
 
 	open := nodetest.Client(t, headroom.Config{}, nobody)
-	_, err = open.Charge(nodetest.Context(t), key)
+	_, err = open.Charge(t.Context(), key)
 	wantError(t, err, headroom.ErrUnavailable)
-	decisions, err := open.CheckMany(nodetest.Context(t), make([]headroom.Request, 2))
+	decisions, err := open.CheckMany(t.Context(), make([]headroom.Request, 2))
 	if err != nil || len(decisions) != 2 || !decisions[1].Allowed {
 		t.Errorf("a batch gives %+v, %v", decisions, err)
 	}
-	reservation, err := open.Reserve(nodetest.Context(t), key, 5)
+	reservation, err := open.Reserve(t.Context(), key, 5)
 	check(t, err)
 	wantError(t, reservation.Settle(9), headroom.ErrUnavailable)
 
-	_, err = nodetest.Client(t, headroom.Config{Fail: headroom.FailClosed}, nobody).Acquire(nodetest.Context(t), key)
-	if denied := (*headroom.DeniedError)(nil); !errors.As(err, &denied) || !errors.Is(err, headroom.ErrUnavailable) {
+	_, err = nodetest.Client(t, headroom.Config{Fail: headroom.FailClosed}, nobody).Acquire(t.Context(), key)
+	if _, ok := errors.AsType[*headroom.DeniedError](err); !ok || !errors.Is(err, headroom.ErrUnavailable) {
 		t.Errorf("failing closed gives %v", err)
 	}
 }
 
 func TestOversizedRequestDoesNotFailOpen(t *testing.T) {
 	client := nodetest.Client(t, headroom.Config{}, nodetest.Start(t, limits))
-	_, err := client.Check(nodetest.Context(t), headroom.Attributes{"api_key": strings.Repeat("k", 2<<20)})
+	_, err := client.Check(t.Context(), headroom.Attributes{"api_key": strings.Repeat("k", 2<<20)})
 	wantError(t, err, headroom.ErrInvalidArgument)
 
 	endless := map[string]any{}
 	endless["attributes"] = endless
-	_, err = client.Call(nodetest.Context(t), "check", endless)
+	_, err = client.Call(t.Context(), "check", endless)
 	wantError(t, err, headroom.ErrInvalidArgument)
 }
 
@@ -188,18 +186,18 @@ func TestCheckMany(t *testing.T) {
 	costs := func(units int64) headroom.Request {
 		return headroom.Request{Attributes: key, Options: []headroom.Option{headroom.Cost(units)}}
 	}
-	decisions, err := client.CheckMany(nodetest.Context(t), []headroom.Request{costs(30), costs(101), {}})
+	decisions, err := client.CheckMany(t.Context(), []headroom.Request{costs(30), costs(101), {}})
 	check(t, err)
 	if !decisions[0].Allowed || decisions[1].DecidedBy != "daily" || decisions[1].RetryAfter >= 0 || !decisions[2].Allowed {
 		t.Errorf("got %+v", decisions)
 	}
-	_, err = client.CheckMany(nodetest.Context(t), []headroom.Request{costs(1), costs(-1)})
+	_, err = client.CheckMany(t.Context(), []headroom.Request{costs(1), costs(-1)})
 	wantError(t, err, headroom.ErrInvalidArgument)
 	wantUsed(t, client, "daily", 30)
 }
 
 func TestOptionsReachTheNode(t *testing.T) {
-	client, ctx := start(t, limits), nodetest.Context(t)
+	client, ctx := start(t, limits), t.Context()
 	for _, option := range []headroom.Option{headroom.Peek(), headroom.ID("a"), headroom.ID("a"), headroom.Limits("slots")} {
 		_, err := client.Check(ctx, key, option)
 		check(t, err)
@@ -232,7 +230,7 @@ func TestOptionsReachTheNode(t *testing.T) {
 }
 
 func TestOverrides(t *testing.T) {
-	client, ctx := start(t, limits), nodetest.Context(t)
+	client, ctx := start(t, limits), t.Context()
 	_, err := client.SetOverride(ctx, "daily", key, 7, headroom.TTL(time.Hour), headroom.Note("ticket 1"))
 	check(t, err)
 	o, err := client.Override(ctx, "daily", key)
@@ -267,7 +265,7 @@ func TestOverrides(t *testing.T) {
 
 func BenchmarkCheck(b *testing.B) {
 	client := start(b, `limits: [{name: second, key: api_key, rate: 1G/s}]`)
-	ctx := nodetest.Context(b)
+	ctx := b.Context()
 	decide := func() {
 		if d, err := client.Check(ctx, key); !d.Allowed {
 			b.Error(d, err)
@@ -294,7 +292,7 @@ func TestDegradedAnswerMovesToTheNextNode(t *testing.T) {
 	concurrently(16, func(int) { // Each client starts at a random node.
 		client := nodetest.Client(t, headroom.Config{DisableDirect: true}, minority, node)
 		for i := range 3 {
-			if d, err := client.Check(nodetest.Context(t), key); err != nil || d.Degraded && i > 0 {
+			if d, err := client.Check(t.Context(), key); err != nil || d.Degraded && i > 0 {
 				t.Errorf("call %d gives %+v, %v", i, d, err)
 			}
 		}
@@ -309,7 +307,7 @@ func TestDegradedAnswerDoesNotLeadBackToASilentNode(t *testing.T) {
 	degraded := nodetest.Filter(t, node, func(result map[string]any) { result["degraded"] = true })
 	client := nodetest.Client(t, headroom.Config{Timeout: 2 * time.Second, DisableDirect: true}, silent.Address, degraded)
 	for range 4 {
-		client.Check(nodetest.Context(t), key)
+		client.Check(t.Context(), key)
 		time.Sleep(100 * time.Millisecond) // The client moves no more often.
 	}
 	if got := silent.Connections.Load(); got != 1 {
@@ -318,7 +316,7 @@ func TestDegradedAnswerDoesNotLeadBackToASilentNode(t *testing.T) {
 }
 
 func TestLifetimeQuotaHasNoWindow(t *testing.T) {
-	d, err := start(t, "limits: [{name: credits, key: api_key, quota: 5/lifetime}]").Check(nodetest.Context(t), key)
+	d, err := start(t, "limits: [{name: credits, key: api_key, quota: 5/lifetime}]").Check(t.Context(), key)
 	check(t, err)
 	if len(d.Limits) != 1 || d.Limits[0].Window != 0 {
 		t.Errorf("got %+v", d.Limits)

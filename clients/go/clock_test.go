@@ -37,7 +37,7 @@ func TestCallsEndWhereverANodeStalls(t *testing.T) {
 			cfg := headroom.Config{Timeout: 200 * time.Millisecond, Fail: headroom.FailError, TLS: test.tls}
 			client := nodetest.Client(t, cfg, listener.Addr().String())
 			concurrently(16, func(int) {
-				_, err := client.Check(nodetest.Context(t), headroom.Attributes{"api_key": strings.Repeat("k", test.keyBytes)})
+				_, err := client.Check(t.Context(), headroom.Attributes{"api_key": strings.Repeat("k", test.keyBytes)})
 				wantError(t, err, headroom.ErrUnavailable)
 			})
 		})

@@ -37,7 +37,7 @@ func answerWithLoopback(conn net.Conn) {
 func TestLastAddressesServeWhileDNSFails(t *testing.T) {
 	for name, fail := range map[string]func(context.Context){
 		"down": func(context.Context) {},
-		"slow": func(context.Context) { <-nodetest.Context(t).Done() },
+		"slow": func(context.Context) { <-t.Context().Done() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			var broken atomic.Bool
@@ -53,12 +53,12 @@ func TestLastAddressesServeWhileDNSFails(t *testing.T) {
 			relay := nodetest.NewRelay(t, nodetest.Start(t, limits))
 			cfg := headroom.Config{Resolver: resolver, Fail: headroom.FailError, Timeout: 16 * time.Second}
 			client := nodetest.Client(t, cfg, strings.Replace(relay.Address, "127.0.0.1", "node.test.", 1))
-			_, err := client.Check(nodetest.Context(t), key)
+			_, err := client.Check(t.Context(), key)
 			check(t, err)
 
 			broken.Store(true)
 			relay.Disconnect()
-			_, err = client.Check(nodetest.Context(t), key)
+			_, err = client.Check(t.Context(), key)
 			check(t, err)
 			wantUsed(t, client, "daily", 2)
 		})

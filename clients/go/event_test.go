@@ -19,7 +19,7 @@ func TestEvents(t *testing.T) {
 	node := headroomtest.StartNode(t, `limits: [{name: hourly, key: api_key, rate: 2/h}]`)
 	client := nodetest.Client(t, headroom.Config{OnEvent: func(ctx context.Context, e headroom.Event) {
 		var code headroom.Code
-		if failed := (*headroom.Error)(nil); errors.As(e.Error, &failed) {
+		if failed, ok := errors.AsType[*headroom.Error](e.Error); ok {
 			code = failed.Code
 		}
 		got = append(got, fmt.Sprint(ctx.Value(callerKey{}), " ", e.Method, " ", e.Attributes, " ", e.Decision != nil && e.Decision.Allowed, " ", code))

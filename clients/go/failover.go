@@ -58,7 +58,7 @@ type node struct {
 
 func newRegion(cfg *Config, log *warn.Logger) (*region, error) {
 	g := &region{cfg: cfg, log: log}
-	for _, text := range strings.Split(strings.Join(cfg.Nodes, ","), ",") {
+	for text := range strings.SplitSeq(strings.Join(cfg.Nodes, ","), ",") {
 		e, err := parseEndpoint(text)
 		if err != nil {
 			return nil, err

@@ -1,11 +1,11 @@
 module headroom.example/headroom
 
-go 1.23
+go 1.27
 
 require (
 	github.com/dchest/siphash v1.2.3
-	github.com/felixge/httpsnoop v1.0.4
-	github.com/tinylib/msgp v1.5.0
+	github.com/felixge/httpsnoop v1.1.0
+	github.com/tinylib/msgp v1.6.5
 )
 
-require github.com/philhofer/fwd v1.2.0 // indirect
+require github.com/philhofer/fwd v1.2.1 // indirect

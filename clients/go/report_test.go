@@ -15,7 +15,7 @@ func TestRefusedReportCostIsLeftOutUntilADecisionIsRefundable(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	defer listener.Close()
-	ctx, costs := nodetest.Context(t), make(chan any, 16)
+	ctx, costs := t.Context(), make(chan any, 16)
 	go func() {
 		conn, err := listener.Accept()
 		if err != nil {

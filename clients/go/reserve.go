@@ -180,7 +180,7 @@ func (r *Reservation) settle(actual map[string]int64) error {
 			return nil
 		}
 		err := call(with(maps.Clone(r.adjustment), Option{"actual", changed}))
-		if failed := (*Error)(nil); errors.As(err, &failed) && failed.unknownKey == "actual" {
+		if failed, ok := errors.AsType[*Error](err); ok && failed.unknownKey == "actual" {
 			return nil
 		}
 		return err

@@ -14,12 +14,12 @@ import (
 
 func TestWaitKnowsTheDeadlineOfItsContext(t *testing.T) {
 	client := start(t, `limits: [{name: hourly, key: api_key, rate: 1/h}]`)
-	ctx, cancel := context.WithTimeout(nodetest.Context(t), 45*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 45*time.Minute)
 	defer cancel()
 	_, err := client.Wait(ctx, key)
 	check(t, err)
 	_, err = client.Wait(ctx, key)
-	if denied := (*headroom.DeniedError)(nil); !errors.As(err, &denied) || denied.Decision.RetryAfter < 50*time.Minute {
+	if denied, ok := errors.AsType[*headroom.DeniedError](err); !ok || denied.Decision.RetryAfter < 50*time.Minute {
 		t.Errorf("got %v, want a denial with the time until the next token", err)
 	}
 	wantUsed(t, client, "hourly", 1)
@@ -29,9 +29,9 @@ func TestCloseGivesBackTheUnitsOfAWait(t *testing.T) {
 	for want, cancels := range map[error]bool{context.Canceled: true, headroom.ErrClosed: false} {
 		node := nodetest.Start(t, `limits: [{name: daily, key: api_key, rate: 1/d}]`)
 		client, observer := nodetest.Client(t, headroom.Config{}, node), nodetest.Client(t, headroom.Config{}, node)
-		_, err := client.Check(nodetest.Context(t), key)
+		_, err := client.Check(t.Context(), key)
 		check(t, err)
-		ctx, cancel := context.WithCancel(nodetest.Context(t))
+		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		errs := make(chan error, 1)
 		go func() {
@@ -52,11 +52,11 @@ func TestCloseGivesBackTheUnitsOfAWait(t *testing.T) {
 func TestWaitGetsASlotThatIsFreed(t *testing.T) {
 	relay := nodetest.NewRelay(t, nodetest.Start(t, limits))
 	client := nodetest.Client(t, headroom.Config{}, relay.Address)
-	lease, err := client.Acquire(nodetest.Context(t), slot)
+	lease, err := client.Acquire(t.Context(), slot)
 	check(t, err)
 	errs := make(chan error)
 	go func() {
-		_, err := client.Wait(nodetest.Context(t), slot, headroom.MaxWait(nodetest.Patience))
+		_, err := client.Wait(t.Context(), slot, headroom.MaxWait(nodetest.Patience))
 		errs <- err
 	}()
 	nodetest.Eventually(t, "Wait has asked again", func() bool { return relay.Reads.Load() >= 3 })
@@ -67,7 +67,7 @@ func TestWaitGetsASlotThatIsFreed(t *testing.T) {
 
 func TestSettleCountsOnce(t *testing.T) {
 	client := start(t, limits)
-	r, err := client.Reserve(nodetest.Context(t), slot, 10)
+	r, err := client.Reserve(t.Context(), slot, 10)
 	check(t, err)
 	wantError(t, r.Settle(-1), headroom.ErrInvalidArgument)
 	var settled atomic.Int64
@@ -91,7 +91,7 @@ limits:
   - {name: requests, key: api_key, rate: 100/d, algorithm: sliding_log}
   - {name: tokens, key: api_key, rate: 100/d, algorithm: sliding_log, cost: {from: tokens}}
 `)
-	r, err := client.Reserve(nodetest.Context(t), key, 10, headroom.CostFrom("tokens"))
+	r, err := client.Reserve(t.Context(), key, 10, headroom.CostFrom("tokens"))
 	check(t, err)
 	check(t, r.Settle(4))
 	wantUsed(t, client, "requests", 1)
@@ -115,7 +115,7 @@ func TestRunSettles(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			client := start(t, limits)
-			ctx, cancel := context.WithCancel(nodetest.Context(t))
+			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			r, err := client.Reserve(ctx, slot, 10)
 			check(t, err)
@@ -154,7 +154,7 @@ func TestSettleAmounts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			client := start(t, pricedLimits)
-			r, err := client.ReserveAmounts(nodetest.Context(t), key, amounts{"input": 10, "output": 50})
+			r, err := client.ReserveAmounts(t.Context(), key, amounts{"input": 10, "output": 50})
 			check(t, err)
 			wantUsed(t, client, "money", 780)
 			for _, err := range []error{r.Settle(1), r.SettleAmounts(amounts{"other": 1}), r.SettleAmounts(amounts{"input": -1})} {
@@ -176,7 +176,7 @@ func TestSettleAmounts(t *testing.T) {
 func TestOlderNodeSettlesOneAmountOnly(t *testing.T) {
 	client := nodetest.Client(t, headroom.Config{}, nodetest.Filter(t, nodetest.Start(t, pricedLimits), nil, "actual"))
 	settle := func(actual amounts) error {
-		r, err := client.ReserveAmounts(nodetest.Context(t), key, amounts{"input": 10, "output": 50})
+		r, err := client.ReserveAmounts(t.Context(), key, amounts{"input": 10, "output": 50})
 		check(t, err)
 		return r.SettleAmounts(actual)
 	}

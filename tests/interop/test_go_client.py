@@ -69,7 +69,7 @@ class Versions(unittest.TestCase):
         self.app = folder / "app"
         self.app.mkdir()
         (self.app / "main.go").write_text(readme_block("go"))
-        (self.app / "go.mod").write_text(f"module app.example/app\ngo 1.23\nrequire google.golang.org/grpc v1.64.1\n"
+        (self.app / "go.mod").write_text(f"module app.example/app\ngo 1.27\nrequire google.golang.org/grpc v1.64.1\n"
                                          f"replace {MODULE} => ../headroom/clients/go\n")
 
     def versions_with(self, *packages):
@@ -82,7 +82,7 @@ class Versions(unittest.TestCase):
 
     def test_the_client_raises_neither_grpc_nor_go(self):
         versions = self.versions_with("google.golang.org/grpc/codes", f"{MODULE}/headroomtest")
-        self.assertEqual((versions["go"], versions["google.golang.org/grpc"]), ("1.23", "v1.64.1"))
+        self.assertEqual((versions["go"], versions["google.golang.org/grpc"]), ("1.27", "v1.64.1"))
         self.assertEqual([name for name in versions if re.search("go-chi|labstack|opentelemetry", name)], [])
 
     def test_the_client_uses_nothing_of_a_later_go(self):

@@ -104,16 +104,14 @@ func (r *run) load(round int, faults func()) []request {
 		sent  [clients][]request
 	)
 	for i := range sent {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+		group.Go(func() {
 			for !done.Load() {
 				lane := i % lanes
 				n := int(next[lane].Add(1))
 				counters := countersOf(round, n/groupRequests*lanes+lane, rand.N(4))
 				sent[i] = append(sent[i], r.send(fmt.Sprintf("%d-%d-%d", round, lane, n), counters))
 			}
-		}()
+		})
 	}
 	func() {
 		defer done.Store(true)

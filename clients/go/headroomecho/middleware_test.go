@@ -59,7 +59,7 @@ func TestReturnedErrorIsReportedAsItIsAnswered(t *testing.T) {
 			t.Errorf("got %d and %v after %d calls of the error handler, want %d", got.Code, got.Header(), handled, status)
 		}
 		nodetest.Eventually(t, "the key is blocked", func() bool {
-			d, _ := client.Check(nodetest.Context(t), headroom.Attributes{"api_key": "k"}, headroom.Peek())
+			d, _ := client.Check(t.Context(), headroom.Attributes{"api_key": "k"}, headroom.Peek())
 			return d.Reason == headroom.ReasonBlock && nodetest.Used(t, client, "slots") == 0
 		})
 	}

@@ -1,21 +1,21 @@
 module headroom.example/headroom/headroomgrpc
 
-go 1.24.0
+go 1.27
 
 require (
-	google.golang.org/grpc v1.80.0
+	google.golang.org/grpc v1.86.0
 	headroom.example/headroom v0.0.0
 )
 
 require (
 	github.com/dchest/siphash v1.2.3 // indirect
-	github.com/philhofer/fwd v1.2.0 // indirect
-	github.com/tinylib/msgp v1.5.0 // indirect
-	golang.org/x/net v0.49.0 // indirect
-	golang.org/x/sys v0.40.0 // indirect
-	golang.org/x/text v0.33.0 // indirect
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260120221211-b8f7ae30c516 // indirect
-	google.golang.org/protobuf v1.36.11 // indirect
+	github.com/philhofer/fwd v1.2.1 // indirect
+	github.com/tinylib/msgp v1.6.5 // indirect
+	golang.org/x/net v0.65.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20261221170044-6871568f69e5 // indirect
+	google.golang.org/protobuf v1.36.12 // indirect
 )
 
 replace headroom.example/headroom => ../

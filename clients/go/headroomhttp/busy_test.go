@@ -42,14 +42,12 @@ func TestBusyProcessKeepsItsLimit(t *testing.T) {
 			}))
 			var requests sync.WaitGroup
 			for range 5000 {
-				requests.Add(1)
-				go func() {
-					defer requests.Done()
+				requests.Go(func() {
 					ctx, cancel := context.WithCancel(context.Background())
 					defer cancel()
 					compute(test.before)
 					handler.ServeHTTP(httptest.NewRecorder(), request(ctx, "/"))
-				}()
+				})
 			}
 			if requests.Wait(); admitted.Load() != 1000 {
 				t.Errorf("admitted %d, want 1000", admitted.Load())

@@ -79,7 +79,7 @@ func TestWriterKeepsItsInterfaces(t *testing.T) {
 		w.Header().Set("X-Can", fmt.Sprint(flushes, hijacks, setsDeadlines))
 	})
 	recorder := httptest.NewRecorder()
-	handler.ServeHTTP(recorder, request(nodetest.Context(t), "/"))
+	handler.ServeHTTP(recorder, request(t.Context(), "/"))
 	if got := recorder.Header().Get("X-Can"); got != "true false false" {
 		t.Errorf("a recorder can: %s", got)
 	}
@@ -145,7 +145,7 @@ func TestOutcomes(t *testing.T) {
 		"hanging up escapes no penalty": {true, 401, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx, hangUp := context.WithCancel(nodetest.Context(t))
+			ctx, hangUp := context.WithCancel(t.Context())
 			defer hangUp()
 			client, handler := limited(t, headroomhttp.Config{Report: true}, func(w http.ResponseWriter, r *http.Request) {
 				if test.hangsUp {
@@ -166,7 +166,7 @@ func TestOutcomes(t *testing.T) {
 				handler.ServeHTTP(httptest.NewRecorder(), request(ctx, "/"))
 			}()
 			nodetest.Eventually(t, "the slot is free and the penalty right", func() bool {
-				d, _ := client.Check(nodetest.Context(t), headroom.Attributes{"api_key": "k"}, headroom.Peek())
+				d, _ := client.Check(t.Context(), headroom.Attributes{"api_key": "k"}, headroom.Peek())
 				return nodetest.Used(t, client, "slots") == 0 && (d.Reason == headroom.ReasonBlock) == test.counts
 			})
 		})
@@ -177,13 +177,13 @@ func TestRequestsThatMustNotPassUnchecked(t *testing.T) {
 	_, handler := limited(t, headroomhttp.Config{}, func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("%s has passed", r.URL)
 	})
-	ended, cancel := context.WithCancel(nodetest.Context(t))
+	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	for r, want := range map[*http.Request]int{
-		request(ended, "/"):                            http.StatusServiceUnavailable,
-		request(nodetest.Context(t), "/?#&apikey=k"):   http.StatusBadRequest,
-		request(nodetest.Context(t), "/a#/../login"):   http.StatusBadRequest,
-		request(nodetest.Context(t), `/é/a%2F..%2F..`): http.StatusBadRequest,
+		request(ended, "/"):                    http.StatusServiceUnavailable,
+		request(t.Context(), "/?#&apikey=k"):   http.StatusBadRequest,
+		request(t.Context(), "/a#/../login"):   http.StatusBadRequest,
+		request(t.Context(), `/é/a%2F..%2F..`): http.StatusBadRequest,
 	} {
 		recorder := httptest.NewRecorder()
 		if handler.ServeHTTP(recorder, r); recorder.Code != want {
@@ -202,7 +202,7 @@ func TestIdentify(t *testing.T) {
 	})
 	for target, want := range map[string]string{"/healthz?k": "false 0", "/": "true 0", "/?other": "true 2"} {
 		recorder := httptest.NewRecorder()
-		if handler.ServeHTTP(recorder, request(nodetest.Context(t), target)); recorder.Body.String() != want {
+		if handler.ServeHTTP(recorder, request(t.Context(), target)); recorder.Body.String() != want {
 			t.Errorf("%s: got %q, want %q", target, recorder.Body, want)
 		}
 	}
@@ -213,7 +213,7 @@ func TestIdentify(t *testing.T) {
 
 func TestHeadersOfAThrottle(t *testing.T) {
 	client := nodetest.Client(t, headroom.Config{}, nodetest.Start(t, limits))
-	d, err := client.Throttle(nodetest.Context(t), "k", "5/h")
+	d, err := client.Throttle(t.Context(), "k", "5/h")
 	nodetest.Check(t, err)
 	h := http.Header{}
 	if headroomhttp.AddHeaders(h, d); h.Get("RateLimit-Policy") != `"throttle";q=5` {

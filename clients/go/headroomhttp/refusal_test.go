@@ -35,7 +35,7 @@ func record(t *testing.T, handler http.Handler) *httptest.ResponseRecorder {
 	recorder := httptest.NewRecorder()
 	recorder.Header().Set("Content-Type", "text/stale")
 	recorder.Header().Set("Content-Length", "1")
-	handler.ServeHTTP(recorder, request(nodetest.Context(t), "/"))
+	handler.ServeHTTP(recorder, request(t.Context(), "/"))
 	return recorder
 }
 

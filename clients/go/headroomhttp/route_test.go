@@ -28,7 +28,7 @@ func TestDeclaredRoutes(t *testing.T) {
 	handler, err := newHandler(client, ok, ok)
 	nodetest.Check(t, err)
 	for _, line := range [][2]string{{"POST", "/export"}, {"GET", "/export"}, {"GET", "/health"}, {"GET", "/missing"}} {
-		r := request(nodetest.Context(t), line[1])
+		r := request(t.Context(), line[1])
 		r.Method = line[0]
 		serve(handler, r)
 	}
@@ -46,8 +46,8 @@ func TestDeclarationsBehindOtherHandlers(t *testing.T) {
 	inner.Handle("/a/exempt", limiter.Exempt(hidden))
 	inner.Handle("/a/hidden", hidden)
 	mux.Handle("/a/", inner)
-	serve(limiter.Handler(mux), request(nodetest.Context(t), "/a/exempt"))
+	serve(limiter.Handler(mux), request(t.Context(), "/a/exempt"))
 	wantUsed(t, client, map[string]int64{"daily": 10, "fixed": 0})
-	serve(limiter.Handler(mux), request(nodetest.Context(t), "/a/hidden"))
+	serve(limiter.Handler(mux), request(t.Context(), "/a/hidden"))
 	wantUsed(t, client, map[string]int64{"daily": 20, "fixed": 2})
 }

@@ -65,7 +65,7 @@ func TestThreeInstancesAroundAMount(t *testing.T) {
 		seen, _ = headroomhttp.FromContext(r.Context())
 	})))
 	handler := wrap(t, client, headroomhttp.Config{}, http.StripPrefix("/api", wrap(t, client, costs(5), mux)))
-	r := request(nodetest.Context(t), "http://app.example/api/login?a")
+	r := request(t.Context(), "http://app.example/api/login?a")
 	r.Method = http.MethodPost
 	got := serve(handler, r).Header().Values("RateLimit")
 	wantUsed(t, client, map[string]int64{"daily": 5, "fixed": 2, "full": 5, "routed": 5})
@@ -77,7 +77,7 @@ func TestThreeInstancesAroundAMount(t *testing.T) {
 func TestInnerDenialHasOneSetOfHeaders(t *testing.T) {
 	client := nodetest.Client(t, headroom.Config{}, nodetest.Start(t, routeLimits))
 	handler := wrap(t, client, headroomhttp.Config{}, wrap(t, client, costs(101), ok))
-	response := serve(handler, request(nodetest.Context(t), "/"))
+	response := serve(handler, request(t.Context(), "/"))
 	if got := response.Header().Values("RateLimit"); response.Code != 429 || len(got) != 1 || strings.Count(got[0], `"daily"`) != 1 {
 		t.Errorf("got %d and %q", response.Code, got)
 	}
@@ -93,7 +93,7 @@ func TestOtherNodesAndOtherRequestsPayForThemselves(t *testing.T) {
 				serve(handler, request(r.Context(), "/part"))
 			}
 		})))
-	serve(handler, request(nodetest.Context(t), "/batch"))
+	serve(handler, request(t.Context(), "/batch"))
 	wantUsed(t, first, map[string]int64{"daily": 3})
 	wantUsed(t, second, map[string]int64{"daily": 3})
 }
@@ -105,7 +105,7 @@ func TestProbesAreNoEvents(t *testing.T) {
 	}}, nodetest.Start(t, routeLimits))
 	handler := wrap(t, client, headroomhttp.Config{}, wrap(t, client, headroomhttp.Config{}, ok))
 	for _, target := range []string{"/a", "/b//", "/./open"} {
-		serve(handler, request(nodetest.Context(t), target))
+		serve(handler, request(t.Context(), target))
 	}
 	if want := []string{"/a", "/b/", "/./open"}; !slices.Equal(got, want) {
 		t.Errorf("got events for %q, want %q", got, want)
@@ -126,7 +126,7 @@ func TestMistakesOfTheApplicationAreLogged(t *testing.T) {
 	} {
 		var log bytes.Buffer
 		test.cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		response := serve(wrap(t, client, test.cfg, ok), request(nodetest.Context(t), "/"))
+		response := serve(wrap(t, client, test.cfg, ok), request(t.Context(), "/"))
 		if response.Code != test.status || !strings.Contains(log.String(), test.cause) {
 			t.Errorf("got %d and the log %q, want %d and %q", response.Code, &log, test.status, test.cause)
 		}
@@ -141,7 +141,7 @@ func TestOlderNode(t *testing.T) {
 		Logger:     slog.New(slog.NewTextHandler(new(bytes.Buffer), nil)),
 	}
 	handler := http.StripPrefix("/api", wrap(t, client, cfg, ok))
-	r := request(nodetest.Context(t), "/api/login")
+	r := request(t.Context(), "/api/login")
 	serve(handler, r)
 	wantUsed(t, client, map[string]int64{"full": 0, "routed": 1})
 	r.Header.Set("Cookie", "sid=1; sid=2")

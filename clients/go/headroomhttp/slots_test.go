@@ -59,7 +59,7 @@ func TestStreamHoldsItsSlotForHead(t *testing.T) {
 		}
 	})
 	slots = func() int64 { return nodetest.Used(t, client, "slots") }
-	r := request(nodetest.Context(t), "/")
+	r := request(t.Context(), "/")
 	r.Method = http.MethodHead
 	if handler.ServeHTTP(httptest.NewRecorder(), r); slots() != 0 {
 		t.Error("the slot outlasts the handler")

@@ -44,10 +44,10 @@ func StartFake(t testing.TB) *Fake {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
-	f := &Fake{server: server{Address: listener.Addr().String(), t: t, stop: func() {
+	f := &Fake{Address: listener.Addr().String(), t: t, stop: func() {
 		cancel()
 		listener.Close()
-	}}}
+	}}
 	t.Cleanup(f.Close)
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {

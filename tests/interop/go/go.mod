@@ -1,5 +1,5 @@
 module interop
 
-go 1.21
+go 1.27
 
-require github.com/ugorji/go/codec v1.3.1
+require github.com/ugorji/go/codec v1.3.2

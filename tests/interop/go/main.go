@@ -77,14 +77,14 @@ func decide(client *rpc.Client, title, method string, args params) decision {
 
 func rates(client *rpc.Client) {
 	first, second := params{"client": "go-0"}, params{"client": "go-1"}
-	for i := 0; i < 4; i++ {
+	for range 4 {
 		decide(client, "check", "check", params{"attributes": first})
 	}
 	decide(client, "check too dear", "check", params{"attributes": second, "cost": 4})
-	for i := 0; i < 2; i++ {
+	for range 2 {
 		decide(client, "same id", "check", params{"attributes": second, "id": "go-once"})
 	}
-	for i := 0; i < 2; i++ {
+	for range 2 {
 		decide(client, "peek", "check", params{"attributes": second, "peek": true})
 	}
 	one := params{"attributes": second}
@@ -93,7 +93,7 @@ func rates(client *rpc.Client) {
 	for _, got := range many {
 		show("check many", got)
 	}
-	for i := 0; i < 3; i++ {
+	for range 3 {
 		decide(client, "throttle", "throttle", params{"key": "go", "rate": "2/d"})
 	}
 }

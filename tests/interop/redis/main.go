@@ -30,7 +30,7 @@ func main() {
 		TLSConfig: &tls.Config{},
 	})
 	var replies [][]int64
-	for i := 0; i < 3; i++ {
+	for range 3 {
 		replies = append(replies, must(client.Do(ctx, "CL.THROTTLE", key, 1, 1, 3600).Int64Slice())[:3])
 	}
 	must(os.Stdout.Write(must(json.Marshal([]any{replies, must(client.Del(ctx, key).Result())}))))

@@ -38,7 +38,7 @@ func Hook(meter metric.Meter) (func(context.Context, headroom.Event), error) {
 		}
 		if e.Error != nil {
 			code := "_OTHER" // Such as the end of the context.
-			if failure := (*headroom.Error)(nil); errors.As(e.Error, &failure) {
+			if failure, ok := errors.AsType[*headroom.Error](e.Error); ok {
 				code = string(failure.Code)
 			}
 			failures.Add(ctx, 1, metric.WithAttributes(attribute.String("error.type", code), method))

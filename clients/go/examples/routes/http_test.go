@@ -209,10 +209,10 @@ attributes: {customer: {of: path, match: "/api/customers/{}/*"}}
 limits: [{name: per-customer, key: customer, rate: 2/d, algorithm: sliding_log}]
 `)
 	key := headroom.Attributes{"customer": "cus_AbC"}
-	_, err := client.SetOverride(nodetest.Context(t), "per-customer", key, 10)
+	_, err := client.SetOverride(t.Context(), "per-customer", key, 10)
 	nodetest.Check(t, err)
 	wantStatuses(t, newServer(client), "GET /api/customers/cus_AbC/items", "", statuses{200: 10, 429: 2})
-	if usage, err := client.Usage(nodetest.Context(t), key, "per-customer"); err != nil || usage[0].Used != 10 {
+	if usage, err := client.Usage(t.Context(), key, "per-customer"); err != nil || usage[0].Used != 10 {
 		t.Errorf("the usage is %+v, %v; want 10", usage, err)
 	}
 }

@@ -73,13 +73,11 @@ func (p *Pass) Report(status int, hasHungUp bool) {
 	ctx, client := context.WithoutCancel(p.ctx), p.gate.client
 	var reports sync.WaitGroup
 	send := func(call func() error) {
-		reports.Add(1)
-		go func() {
-			defer reports.Done()
+		reports.Go(func() {
 			if err := call(); err != nil {
 				p.gate.log.Warn("cannot report an outcome", err)
 			}
-		}()
+		})
 	}
 	if p.tellsOutcome.Load() {
 		send(func() error { return client.ReportWith(ctx, p.allAttributes(), status, p.outcomeOptions()...) })

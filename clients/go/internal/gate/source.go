@@ -67,13 +67,13 @@ func (s Source) values(r *Request) (values []string) {
 			}
 		}
 	case query:
-		for _, pair := range strings.Split(strings.ReplaceAll(r.Query, "+", " "), "&") {
+		for pair := range strings.SplitSeq(strings.ReplaceAll(r.Query, "+", " "), "&") {
 			if name, value, _ := strings.Cut(pair, "="); unescape(name, "") == s.name {
 				values = append(values, unescape(value, ""))
 			}
 		}
 	case cookie:
-		for _, pair := range strings.Split(strings.Join(r.lines("cookie"), ";"), ";") {
+		for pair := range strings.SplitSeq(strings.Join(r.lines("cookie"), ";"), ";") {
 			if name, value, _ := strings.Cut(pair, "="); trimBlanks(name) == s.name {
 				values = append(values, decodeCookie(trimBlanks(value)))
 			}

@@ -21,7 +21,7 @@ func Filter(t testing.TB, node string, edit func(result map[string]any), unknown
 			}
 		}
 		result, err := client.Call(context.Background(), r.Method, r.Params)
-		if failed := (*headroom.Error)(nil); errors.As(err, &failed) {
+		if failed, ok := errors.AsType[*headroom.Error](err); ok {
 			return string(failed.Code) + ": " + failed.Message, nil
 		}
 		if fields, ok := result.(map[string]any); ok && edit != nil {

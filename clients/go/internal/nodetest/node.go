@@ -31,18 +31,11 @@ func Start(t testing.TB, limits string) string {
 // Client returns a patient client that is closed when the test ends.
 func Client(t testing.TB, cfg headroom.Config, nodes ...string) *headroom.Client {
 	t.Helper()
-	cfg.Nodes, cfg.Timeout, cfg.Logger = nodes, cmp.Or(cfg.Timeout, Patience), slog.New(slog.NewTextHandler(io.Discard, nil))
+	cfg.Nodes, cfg.Timeout, cfg.Logger = nodes, cmp.Or(cfg.Timeout, Patience), slog.New(slog.DiscardHandler)
 	client, err := headroom.New(cfg)
 	Check(t, err)
 	t.Cleanup(func() { client.Close() })
 	return client
-}
-
-// Context returns a context that ends with the test. Go 1.23 lacks t.Context.
-func Context(t testing.TB) context.Context {
-	ctx, cancel := context.WithCancel(context.Background())
-	t.Cleanup(cancel)
-	return ctx
 }
 
 // Used returns what the API key "k" has used of a limit.

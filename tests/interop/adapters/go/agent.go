@@ -208,9 +208,7 @@ func (a *agent) flood(ctx context.Context, c command) output {
 	var allowed, failed atomic.Int64
 	var calls sync.WaitGroup
 	for range c.Calls {
-		calls.Add(1)
-		go func() {
-			defer calls.Done()
+		calls.Go(func() {
 			d, err := a.client.Check(ctx, c.Attributes)
 			if err != nil || d.Failure != nil {
 				failed.Add(1)
@@ -220,7 +218,7 @@ func (a *agent) flood(ctx context.Context, c command) output {
 				for start := time.Now(); time.Since(start) < millis(c.WorkMS); {
 				}
 			}
-		}()
+		})
 	}
 	calls.Wait()
 	return output{"allowed": allowed.Load(), "failed": failed.Load()}
@@ -231,7 +229,7 @@ func (a *agent) record(_ context.Context, e headroom.Event) {
 	if e.Decision != nil {
 		event["allowed"] = e.Decision.Allowed
 	}
-	if failed := (*headroom.Error)(nil); errors.As(e.Error, &failed) {
+	if failed, ok := errors.AsType[*headroom.Error](e.Error); ok {
 		event["error"] = failed.Code
 	}
 	a.mu.Lock()

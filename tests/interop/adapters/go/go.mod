@@ -1,10 +1,10 @@
 module headroom.example/adapter
 
-go 1.24.0
+go 1.27
 
 require (
-	github.com/labstack/echo/v4 v4.13.4
-	google.golang.org/grpc v1.80.0
+	github.com/labstack/echo/v4 v4.16.6
+	google.golang.org/grpc v1.86.0
 	headroom.example/headroom v0.0.0
 	headroom.example/headroom/headroomecho v0.0.0
 	headroom.example/headroom/headroomgrpc v0.0.0
@@ -12,20 +12,20 @@ require (
 
 require (
 	github.com/dchest/siphash v1.2.3 // indirect
-	github.com/felixge/httpsnoop v1.0.4 // indirect
-	github.com/labstack/gommon v0.4.2 // indirect
-	github.com/mattn/go-colorable v0.1.14 // indirect
-	github.com/mattn/go-isatty v0.0.20 // indirect
-	github.com/philhofer/fwd v1.2.0 // indirect
-	github.com/tinylib/msgp v1.5.0 // indirect
+	github.com/felixge/httpsnoop v1.1.0 // indirect
+	github.com/labstack/gommon v0.5.0 // indirect
+	github.com/mattn/go-colorable v0.1.17 // indirect
+	github.com/mattn/go-isatty v0.0.24 // indirect
+	github.com/philhofer/fwd v1.2.1 // indirect
+	github.com/tinylib/msgp v1.6.5 // indirect
 	github.com/valyala/bytebufferpool v1.0.0 // indirect
 	github.com/valyala/fasttemplate v1.2.2 // indirect
-	golang.org/x/crypto v0.47.0 // indirect
-	golang.org/x/net v0.49.0 // indirect
-	golang.org/x/sys v0.40.0 // indirect
-	golang.org/x/text v0.33.0 // indirect
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260120221211-b8f7ae30c516 // indirect
-	google.golang.org/protobuf v1.36.11 // indirect
+	golang.org/x/crypto v0.62.0 // indirect
+	golang.org/x/net v0.65.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20261221170044-6871568f69e5 // indirect
+	google.golang.org/protobuf v1.36.12 // indirect
 )
 
 replace (
