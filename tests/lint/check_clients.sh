@@ -10,7 +10,7 @@ status=0
 
 for tool in go gofmt npm; do
     command -v $tool >/dev/null || {
-        echo "check_clients.sh needs $tool: install Go 1.26 and Node.js 20, or later" >&2
+        echo "check_clients.sh needs $tool: install Go 1.27 and Node.js 26, or later" >&2
         exit 1
     }
 done

@@ -48,8 +48,7 @@ const frameworks = {
 /** Sends a request, and hangs up once its handler has run `begin`. */
 async function abandon(t, start, begin = () => {}) {
   const key = randomUUID();
-  let handle;
-  const handled = new Promise((resolve) => (handle = resolve));
+  const { promise: handled, resolve: handle } = Promise.withResolvers();
   const port = await start(t, (raw, response) => handle({ raw, response, begun: begin(raw, response) }));
   const socket = pipeline(port, ["/"], key);
   const { raw, response } = await handled;
@@ -136,8 +135,7 @@ test("Fastify: after a hang-up, an async handler holds its slot until its work i
     async (work) => (await work, new Response("late")),
     async (work, reply) => (work.then(() => reply.send("late")), reply),
   ]) {
-    let finish;
-    const work = new Promise((resolve) => (finish = resolve));
+    const { promise: work, resolve: finish } = Promise.withResolvers();
     const start = (t, begin) => {
       const route = (_, reply) => (begin(reply.raw, reply), handler(work, reply));
       return serveFastify(t, fastify().register(plugin, { client }).get("/", route));
@@ -216,8 +214,7 @@ test("an error of identify, or a reset during the check, ends only that handshak
   assert.equal((await connect(t, await besideExpress(t, { identify: assert.fail }), "k")).status, 500);
 
   const key = randomUUID();
-  let wasReset;
-  const reset = new Promise((resolve) => (wasReset = resolve));
+  const { promise: reset, resolve: wasReset } = Promise.withResolvers();
   const identify = async ({ socket }) => {
     request.socket.resetAndDestroy();
     await new Promise((resolve) => socket.on("close", resolve));
