@@ -9,7 +9,7 @@ quick_start='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
 MAVEN_OPTS="$quick_start ${MAVEN_OPTS:-}" mvn --batch-mode --quiet --file "$here/../../../../clients/java/pom.xml" \
     -Dheadroom.target="$out" -Dmdep.outputFile="$out/dependencies" compile dependency:build-classpath >&2
 classpath=$out/classes:$(cat "$out/dependencies")
-javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC --release 17 -encoding UTF-8 -parameters -proc:none \
+javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC --release 25 -encoding UTF-8 -parameters -proc:none \
     -Xlint:all,-path -Werror -cp "$classpath" -d "$out/classes" "$here"/*.java
 
 cat >"$out/adapter" <<END

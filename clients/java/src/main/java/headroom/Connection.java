@@ -53,7 +53,7 @@ final class Connection {
     void authenticate() {
         if (settings.token() != null) {
             long timeoutMs = settings.otherTimeoutMs();
-            send("auth", Map.of("token", settings.token()), timeoutMs, timeoutMs, ignored -> { });
+            send("auth", Map.of("token", settings.token()), timeoutMs, timeoutMs, _ -> { });
         }
     }
 

@@ -34,7 +34,7 @@ final class EventLoop implements Executor {
 
     /** No timeout of {@code shortestTimeoutMs} or more ends in fewer than about eight rounds. */
     EventLoop(long shortestTimeoutMs, Consumer<Throwable> onCrash) {
-        this.tickMs = Math.min(Math.max(shortestTimeoutMs / 16, 1), 10);
+        this.tickMs = Math.clamp(shortestTimeoutMs / 16, 1, 10);
         this.onCrash = onCrash;
         try {
             selector = Selector.open();

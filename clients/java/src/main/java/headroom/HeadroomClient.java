@@ -123,7 +123,7 @@ public final class HeadroomClient implements AutoCloseable {
         Lease lease = hold(check(request));
         try {
             if (!lease.decision().delay().isZero()) {
-                Thread.sleep(lease.decision().delay().toMillis());
+                Thread.sleep(lease.decision().delay());
             }
             return lease;
         } catch (InterruptedException e) {

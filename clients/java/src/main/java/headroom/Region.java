@@ -257,7 +257,7 @@ final class Region {
                 long now = Threads.nowMs();
                 String problems = nodes.stream().map(each -> each.problem).collect(Collectors.joining("; "));
                 outage = new HeadroomException(Code.UNAVAILABLE, problems);
-                probeAt = now + Math.min(Math.max(now - startedAt, MIN_OUTAGE_MS), MAX_OUTAGE_MS);
+                probeAt = now + Math.clamp(now - startedAt, MIN_OUTAGE_MS, MAX_OUTAGE_MS);
                 call.error = outage;
             }
             if (call.method == Method.CHECK && !call.done && answeredCalls == answeredBefore) {

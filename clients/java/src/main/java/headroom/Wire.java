@@ -25,6 +25,11 @@ final class Wire {
     private static final int MAX_VALUES = 1 << 16;
     private static final MessagePack.PackerConfig PACKER = new MessagePack.PackerConfig().withBufferSize(256);
 
+    static {
+        // Otherwise msgpack-core uses sun.misc.Unsafe, and the JVM prints a warning. It reads this at its first buffer.
+        System.getProperties().putIfAbsent("msgpack.universal-buffer", "true");
+    }
+
     /** The error is null on success. */
     record Response(long msgid, String error, Fields result) {
     }
@@ -42,23 +47,23 @@ final class Wire {
     }
 
     private static void pack(MessagePacker packer, Object value) throws IOException {
-        if (value instanceof Map<?, ?> map) {
-            packer.packMapHeader(map.size());
-            for (Map.Entry<?, ?> entry : map.entrySet()) {
-                pack(packer, entry.getKey());
-                pack(packer, entry.getValue());
+        switch (value) {
+            case Map<?, ?> map -> {
+                packer.packMapHeader(map.size());
+                for (Map.Entry<?, ?> entry : map.entrySet()) {
+                    pack(packer, entry.getKey());
+                    pack(packer, entry.getValue());
+                }
             }
-        } else if (value instanceof List<?> list) {
-            packer.packArrayHeader(list.size());
-            for (Object item : list) {
-                pack(packer, item);
+            case List<?> list -> {
+                packer.packArrayHeader(list.size());
+                for (Object item : list) {
+                    pack(packer, item);
+                }
             }
-        } else if (value instanceof Long number) {
-            packer.packLong(number);
-        } else if (value instanceof Boolean flag) {
-            packer.packBoolean(flag);
-        } else {
-            packer.packString((String) value);
+            case Long number -> packer.packLong(number);
+            case Boolean flag -> packer.packBoolean(flag);
+            default -> packer.packString((String) value);
         }
     }
 

@@ -60,7 +60,7 @@ final class Paths {
             } else if (name.equals("..")) {
                 goesUp = true;
                 if (!names.isEmpty()) {
-                    names.remove(names.size() - 1);
+                    names.removeLast();
                 }
             }
         }

@@ -74,7 +74,7 @@ record Question(Request request, Request literal) {
     private static String address(Incoming incoming, Settings settings) {
         List<Source> header = settings.attributes.get("ip");
         return settings.proxies.client(incoming.peer(), Incoming.lines(incoming.receivedHeaders(),
-                name -> !header.isEmpty() && name.equalsIgnoreCase(header.get(0).name())));
+                name -> !header.isEmpty() && name.equalsIgnoreCase(header.getFirst().name())));
     }
 
     /** In lower case, without its port and final dots. */

@@ -40,7 +40,7 @@ public final class RateLimitHeaders {
         headers.put("RateLimit-Policy", shown.stream().map(RateLimitHeaders::policy).collect(Collectors.joining(", ")));
         headers.put("RateLimit", shown.stream().map(RateLimitHeaders::state).collect(Collectors.joining(", ")));
         if (hasXHeaders) {
-            Limit tightest = shown.get(0);
+            Limit tightest = shown.getFirst();
             headers.put("X-RateLimit-Limit", Long.toString(tightest.limit()));
             headers.put("X-RateLimit-Remaining", Long.toString(tightest.remaining()));
             if (hasReset(tightest)) {
