@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(headroom VERSION 0.5.0 LANGUAGES C)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
@@ -8,7 +8,7 @@ include(HeadroomOptions) # standard, warnings, sanitizers
 include(HeadroomVersion) # HEADROOM_BUILD
 include(HeadroomStatic)  # HEADROOM_STATIC
 include(HeadroomLlhttp)  # the library llhttp
-include(HeadroomLayer)   # headroom_layer(), headroom_program(), headroom_tests(), headroom_fuzzers()
+include(HeadroomLayer)   # headroom_layer(), headroom_embed(), headroom_program(), headroom_tests(), headroom_fuzzers()
 
 # Lowest first: a folder may use only itself and those above it in this list (docs/internals/architecture.md).
 add_subdirectory(clients/c)

@@ -4,7 +4,6 @@
 #ifndef HR_BASE_BITS_H
 #define HR_BASE_BITS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

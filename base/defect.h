@@ -10,7 +10,6 @@
 #define HR_BASE_DEFECT_H
 
 #ifdef HEADROOM_DEFECTS
-#include <stdbool.h>
 
 #include "base/defect_list.h"
 

@@ -7,14 +7,13 @@
 #ifndef HR_BASE_HASH_H
 #define HR_BASE_HASH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #define HR_HASH_KEY_BYTES 16
 
 struct hr_hash_key {
-    uint8_t bytes[HR_HASH_KEY_BYTES];
+    [[gnu::nonstring]] uint8_t bytes[HR_HASH_KEY_BYTES];
 };
 
 /* A 128-bit hash, read as little-endian so that it is the same on every machine. */

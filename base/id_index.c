@@ -1,6 +1,5 @@
 #include "base/id_index.h"
 
-#include <stdalign.h>
 #include <string.h>
 
 #include "base/assert.h"

@@ -12,9 +12,7 @@
 #ifndef HR_BASE_RING_H
 #define HR_BASE_RING_H
 
-#include <stdalign.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef HR_BASE_RNG_H
 #define HR_BASE_RNG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/assert.h"

@@ -2,7 +2,6 @@
 #ifndef HR_BASE_SPAN_H
 #define HR_BASE_SPAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
 

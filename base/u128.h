@@ -9,7 +9,6 @@
 #ifndef HR_BASE_U128_H
 #define HR_BASE_U128_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hr_u128 {

@@ -6,7 +6,6 @@
 #ifndef HR_BASE_UNITS_H
 #define HR_BASE_UNITS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/minmax.h"

@@ -3,8 +3,6 @@
 #ifndef HR_BASE_UTF8_H
 #define HR_BASE_UTF8_H
 
-#include <stdbool.h>
-
 #include "base/load.h"
 #include "base/span.h"
 

@@ -13,7 +13,6 @@
 #ifndef BENCH_CODEC_H
 #define BENCH_CODEC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

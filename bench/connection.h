@@ -5,7 +5,6 @@
 #define BENCH_CONNECTION_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/span.h"

@@ -7,7 +7,6 @@
  *
  * Prints the port, then serves until it is killed. */
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -9,7 +9,7 @@
 #define OUTBOX_BYTES (1U << 20)
 #define QUESTION_NS HR_NS_PER_MS /* between two questions: to ask after each packet would take too long */
 
-static _Noreturn void give_up(const char *what)
+[[noreturn]] static void give_up(const char *what)
 {
     (void)fprintf(stderr, "gossip_net: %s\n", what);
     abort();

@@ -6,7 +6,6 @@
 #ifndef HR_BENCH_GOSSIP_NET_H
 #define HR_BENCH_GOSSIP_NET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -33,6 +33,20 @@ function(headroom_write_pure_layers)
   file(GENERATE OUTPUT "${PROJECT_BINARY_DIR}/pure_layers.txt" CONTENT "${paths}")
 endfunction()
 
+# headroom_embed(TARGET NAME FILE): adds a file's bytes to the target as the C array NAME, of length NAME_bytes.
+function(headroom_embed target name file)
+  cmake_path(ABSOLUTE_PATH file NORMALIZE)
+  file(CONFIGURE OUTPUT ${name}.c @ONLY CONTENT [[
+#include <stddef.h>
+const unsigned char @name@[] = {
+#embed "@file@"
+};
+const size_t @name@_bytes = sizeof(@name@);
+]])
+  target_sources(${target} PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/${name}.c")
+  set_source_files_properties("${CMAKE_CURRENT_BINARY_DIR}/${name}.c" PROPERTIES OBJECT_DEPENDS "${file}")
+endfunction()
+
 # headroom_program(NAME SOURCES file... USES layer...): a program that is installed.
 function(headroom_program name)
   cmake_parse_arguments(arg "" "" "SOURCES;USES" ${ARGN})
@@ -65,7 +79,7 @@ function(headroom_tests folder)
     string(REGEX REPLACE "/test_(.*)[.]c$" "/\\1" name "${source}")
     string(REPLACE "/" "_" symbol "${name}")
     file(STRINGS "${root}/${source}" globals REGEX "^[a-z][a-zA-Z0-9_ *]*[(]")
-    list(FILTER globals EXCLUDE REGEX "^(static |typedef |int main[(]void[)])")
+    list(FILTER globals EXCLUDE REGEX "^(static[ _]|typedef |int main[(]void[)])")
     if(globals)
       add_executable(${symbol} "${root}/${source}")
       target_link_libraries(${symbol} PRIVATE ${arg_USES} headroom_cmocka)

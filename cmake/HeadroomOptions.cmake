@@ -7,7 +7,12 @@ option(HEADROOM_DEFECTS "Build in the deliberate defects of base/defect_list.h, 
 option(HEADROOM_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 set(HEADROOM_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize= takes them: address,undefined or thread")
 
-set(CMAKE_C_STANDARD 11)
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 16)
+  message(FATAL_ERROR "Headroom needs GCC 16 or later, but ${CMAKE_C_COMPILER} is ${CMAKE_C_COMPILER_VERSION}. Put a "
+                      "newer gcc first on PATH, and delete ${PROJECT_BINARY_DIR}. See docs/operate/platforms.md.")
+endif()
+
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
@@ -31,6 +36,8 @@ target_compile_options(headroom_options INTERFACE
 target_compile_options(headroom_options INTERFACE -fno-strict-aliasing)
 if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
   target_compile_options(headroom_options INTERFACE -Wlogical-op -Wduplicated-cond -Wduplicated-branches)
+  # Otherwise an initializer such as {0} clears only a union's first member, and a larger member starts undefined.
+  target_compile_options(headroom_options INTERFACE -fzero-init-padding-bits=unions)
 endif()
 if(HEADROOM_ASSERTS OR HEADROOM_DEFECTS OR HEADROOM_FUZZ OR HEADROOM_SANITIZE)
   target_compile_definitions(headroom_options INTERFACE HEADROOM_ASSERTS)

@@ -21,7 +21,7 @@ static inline const char *hr_accuracy_name(enum hr_accuracy accuracy)
 }
 
 #define HR_ROW_LEVEL_MASK 7U
-_Static_assert(HR_WARN_LEVELS_MAX <= HR_ROW_LEVEL_MASK, "a row has three bits for a warning level");
+static_assert(HR_WARN_LEVELS_MAX <= HR_ROW_LEVEL_MASK, "a row has three bits for a warning level");
 
 /* One limit that the request touched, in a decision or in a reading (adjust/reading.h). */
 struct hr_row {

@@ -5,7 +5,6 @@
 #ifndef HR_LIMITER_LIMITER_H
 #define HR_LIMITER_LIMITER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 #ifndef HR_LIMITER_STATS_H
 #define HR_LIMITER_STATS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/hash.h"

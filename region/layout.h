@@ -2,7 +2,6 @@
 #ifndef HR_REGION_LAYOUT_H
 #define HR_REGION_LAYOUT_H
 
-#include <stdbool.h>
 #include <string.h>
 
 enum hr_layout {

@@ -14,7 +14,6 @@
 #ifndef HR_REGION_PARTITION_H
 #define HR_REGION_PARTITION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/hash.h"

@@ -7,7 +7,6 @@
 #ifndef HR_REGION_SLICE_H
 #define HR_REGION_SLICE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "region/partition.h"

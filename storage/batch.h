@@ -6,7 +6,6 @@
 #ifndef HR_STORAGE_BATCH_H
 #define HR_STORAGE_BATCH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -27,7 +27,6 @@
 #ifndef HR_CHAOS_CHECK_BOUNDS_H
 #define HR_CHAOS_CHECK_BOUNDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -14,7 +14,6 @@
 #ifndef HR_CHAOS_CHECK_CENTRAL_H
 #define HR_CHAOS_CHECK_CENTRAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

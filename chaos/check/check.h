@@ -12,7 +12,6 @@
 #ifndef HR_CHAOS_CHECK_CHECK_H
 #define HR_CHAOS_CHECK_CHECK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

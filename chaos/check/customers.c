@@ -1,7 +1,5 @@
 #include "chaos/check/customers.h"
 
-#include <stdbool.h>
-
 /* In each group of 50 customers, number 42 abuses, and 2, 12, 22 and 32 roam. */
 #define GROUP HR_CUSTOMERS_MIN
 #define ABUSER 42

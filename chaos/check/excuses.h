@@ -14,7 +14,6 @@
 #ifndef HR_CHAOS_CHECK_EXCUSES_H
 #define HR_CHAOS_CHECK_EXCUSES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* HR_GROUND_ before it in C, and the page or a name */

@@ -11,7 +11,6 @@
 #ifndef HR_CHAOS_CHECK_KEY_SPACE_H
 #define HR_CHAOS_CHECK_KEY_SPACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

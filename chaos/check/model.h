@@ -6,7 +6,6 @@
 #ifndef HR_CHAOS_CHECK_MODEL_H
 #define HR_CHAOS_CHECK_MODEL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -9,7 +9,6 @@
 #ifndef HR_CHAOS_CHECK_SPENDING_H
 #define HR_CHAOS_CHECK_SPENDING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/hash.h"

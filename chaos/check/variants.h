@@ -5,7 +5,6 @@
 #ifndef HR_CHAOS_CHECK_VARIANTS_H
 #define HR_CHAOS_CHECK_VARIANTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

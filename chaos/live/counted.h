@@ -16,7 +16,6 @@
 #ifndef HR_CHAOS_LIVE_COUNTED_H
 #define HR_CHAOS_LIVE_COUNTED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"

@@ -13,7 +13,6 @@
 #ifndef HR_CHAOS_LIVE_PROXY_UV_H
 #define HR_CHAOS_LIVE_PROXY_UV_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -11,7 +11,6 @@
 #ifndef HR_CHAOS_LIVE_RUN_H
 #define HR_CHAOS_LIVE_RUN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

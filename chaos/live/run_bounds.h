@@ -30,7 +30,7 @@ struct hr_run_bounds {
     uint32_t admission_count;
     struct hr_bounded_counter {
         bool was_degraded, is_violated;
-    } * counters;
+    } *counters;
     struct hr_wall start;
     hr_ns slowest_ns; /* of all answers */
 

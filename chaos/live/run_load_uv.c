@@ -10,8 +10,8 @@
 #define IN_FLIGHT_MAX 8192 /* at one node: what is due beyond that gets no answer */
 #define LATE_SLOTS 100     /* for answers that come after the end */
 
-_Static_assert(HR_LOCAL_NODES_MAX <= HR_LOAD_NODES_MAX, "every node is asked");
-_Static_assert(HR_LOCAL_NODES_MAX <= 64, "a mask has a bit for each node");
+static_assert(HR_LOCAL_NODES_MAX <= HR_LOAD_NODES_MAX, "every node is asked");
+static_assert(HR_LOCAL_NODES_MAX <= 64, "a mask has a bit for each node");
 
 struct hr_run_load {
     struct hr_run_load_plan plan;

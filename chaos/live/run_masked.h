@@ -7,7 +7,6 @@
 #ifndef HR_CHAOS_LIVE_RUN_MASKED_H
 #define HR_CHAOS_LIVE_RUN_MASKED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -13,7 +13,6 @@
 #ifndef HR_CHAOS_LIVE_SCENARIO_H
 #define HR_CHAOS_LIVE_SCENARIO_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -227,13 +227,7 @@ static const char bad_links[] =
     "  - {at: 30s, for: 20s, bandwidth: 2Mbit/s}\n"
     "expect: {reserve: 90%, answers: 99%, heals: 30s}\n";
 
-#define TEXT(name, text)             \
-    {                                \
-        (name),                      \
-        {                            \
-            (text), sizeof(text) - 1 \
-        }                            \
-    }
+#define TEXT(name, text) {(name), {(text), sizeof(text) - 1}}
 
 const struct hr_scenario_text hr_scenarios[] = {
     TEXT("partition", partition),

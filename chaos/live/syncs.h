@@ -9,7 +9,6 @@
 #ifndef HR_CHAOS_LIVE_SYNCS_H
 #define HR_CHAOS_LIVE_SYNCS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

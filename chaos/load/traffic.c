@@ -7,7 +7,7 @@
 #include "cli/load/load_file.h"
 
 #define INDEX_SLOTS (1U << 18)
-_Static_assert(INDEX_SLOTS >= 2 * HR_TRAFFIC_CHECKS_MAX, "the hash table stays half empty");
+static_assert(INDEX_SLOTS >= 2 * HR_TRAFFIC_CHECKS_MAX, "the hash table stays half empty");
 
 void hr_traffic_deinit(struct hr_traffic *traffic)
 {

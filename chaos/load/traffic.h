@@ -5,7 +5,6 @@
 #ifndef HR_CHAOS_LOAD_TRAFFIC_H
 #define HR_CHAOS_LOAD_TRAFFIC_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -14,7 +14,7 @@
 #define POOL_MAX 1000000U          /* far more than the load needs */
 #define INSTALLED "/etc/headroom/" /* where a node's folder ends up */
 
-_Static_assert(HR_INIT_NODES_MAX <= HR_LOCAL_NODES_MAX, "every node of a folder has a place");
+static_assert(HR_INIT_NODES_MAX <= HR_LOCAL_NODES_MAX, "every node of a folder has a place");
 
 struct reader {
     struct hr_copy *copy;

@@ -5,7 +5,6 @@
 #ifndef HR_CHAOS_REPORT_PAGE_H
 #define HR_CHAOS_REPORT_PAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

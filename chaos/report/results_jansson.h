@@ -6,7 +6,6 @@
 #ifndef HR_CHAOS_REPORT_RESULTS_JANSSON_H
 #define HR_CHAOS_REPORT_RESULTS_JANSSON_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -1,8 +1,8 @@
 #include "chaos/live/run.h"
 #include "chaos/report/page.h"
 
-_Static_assert(HR_LOCAL_REGIONS_MAX <= HR_SIM_REGIONS_MAX, "a chart tells all regions apart");
-_Static_assert(HR_RUN_TITLE_BYTES <= sizeof((struct hr_page_fault){0}.title), "a fault's title fits");
+static_assert(HR_LOCAL_REGIONS_MAX <= HR_SIM_REGIONS_MAX, "a chart tells all regions apart");
+static_assert(HR_RUN_TITLE_BYTES <= sizeof((struct hr_page_fault){0}.title), "a fault's title fits");
 
 /* The run, and its faults in the order of beginnings. */
 struct page {

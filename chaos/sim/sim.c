@@ -109,7 +109,7 @@ static void name_members(struct hr_sim *sim)
             .is_alone = sim->bounds == NULL,
             .cap_regions = cap_regions,
             .peer_count = sim->node_count,
-            .peers = (const char(*)[HR_SIM_PLACE_BYTES_MAX])sim->names,
+            .peers = (const char (*)[HR_SIM_PLACE_BYTES_MAX])sim->names,
             .seed = options->seed,
             .region = hr_sim_region_name(hr_sim_region_of(options->shape, i)),
             .set = &sim->universe->set,

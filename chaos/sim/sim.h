@@ -11,8 +11,6 @@
 #ifndef HR_CHAOS_SIM_SIM_H
 #define HR_CHAOS_SIM_SIM_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "chaos/sim/plan/options.h"
 #include "chaos/sim/state/outcome.h"

@@ -6,7 +6,6 @@
 #ifndef HR_CHAOS_STRICT_SIM_WORLD_H
 #define HR_CHAOS_STRICT_SIM_WORLD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/rng.h"

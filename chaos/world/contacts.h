@@ -5,7 +5,6 @@
 #ifndef HR_CHAOS_WORLD_CONTACTS_H
 #define HR_CHAOS_WORLD_CONTACTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "chaos/world/place.h"

@@ -5,7 +5,6 @@
 #ifndef HR_CHAOS_WORLD_DISK_H
 #define HR_CHAOS_WORLD_DISK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -1,6 +1,5 @@
 #include "chaos/world/disk_contents.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

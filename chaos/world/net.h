@@ -9,7 +9,6 @@
 #ifndef HR_CHAOS_WORLD_NET_H
 #define HR_CHAOS_WORLD_NET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -5,7 +5,6 @@
 #ifndef HR_CHAOS_WORLD_PLACE_H
 #define HR_CHAOS_WORLD_PLACE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 #ifndef HR_CHAOS_WORLD_QUEUE_H
 #define HR_CHAOS_WORLD_QUEUE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -5,7 +5,6 @@
 #ifndef HR_CHAOS_WORLD_STARVE_H
 #define HR_CHAOS_WORLD_STARVE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/rng.h"

@@ -4,7 +4,6 @@
 #ifndef HR_CLI_AUDIT_AUDIT_H
 #define HR_CLI_AUDIT_AUDIT_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "cli/client/client.h"
@@ -35,7 +34,7 @@ struct hr_audit_found {
     struct hr_audit_line {
         char *text; /* with a NUL, without a newline */
         size_t number;
-    } * lines;
+    } *lines;
     size_t count, room;
     FILE *notes;        /* for people, after the entries; NULL: there are none */
     bool skips_regions; /* the cluster has regions that were not asked */

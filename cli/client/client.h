@@ -6,7 +6,6 @@
 #define HR_CLI_CLIENT_CLIENT_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

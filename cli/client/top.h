@@ -6,7 +6,6 @@
 #ifndef HR_CLI_CLIENT_TOP_H
 #define HR_CLI_CLIENT_TOP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

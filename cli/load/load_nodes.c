@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "rpc/msgpack/reader.h"
 
-_Static_assert(HR_LOAD_NODES_MAX < UINT8_MAX, "an owner is a byte");
+static_assert(HR_LOAD_NODES_MAX < UINT8_MAX, "an owner is a byte");
 
 /* --- finding --- */
 

@@ -7,7 +7,6 @@
 #ifndef HR_CLI_LOAD_LOAD_NODES_H
 #define HR_CLI_LOAD_LOAD_NODES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 

@@ -5,7 +5,6 @@
 #ifndef HR_CLI_LOAD_LOADGEN_H
 #define HR_CLI_LOAD_LOADGEN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

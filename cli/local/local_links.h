@@ -25,7 +25,6 @@
 #define HR_CLI_LOCAL_LOCAL_LINKS_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -8,7 +8,6 @@
 #ifndef HR_CLI_LOCAL_LOCAL_PLAN_H
 #define HR_CLI_LOCAL_LOCAL_PLAN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

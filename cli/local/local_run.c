@@ -43,7 +43,7 @@ static bool fake_time(const char *library, const char *file)
 }
 
 /* In the child. */
-static _Noreturn void become(const struct hr_local *local, const struct become *it, int log, pid_t parent)
+[[noreturn]] static void become(const struct hr_local *local, const struct become *it, int log, pid_t parent)
 {
     int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
     (void)setpgid(0, 0);

@@ -10,7 +10,6 @@
 #define HR_CLI_LOCAL_LOCAL_RUN_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -134,7 +134,7 @@ static bool read_field(struct hr_cases_reader *r, enum hr_op_field field, hr_doc
 /* The keys of a step are the fields of an op, and these. `release` and `renew` stand for an op and its line. */
 enum { AT = HR_FIELD_LINE, LABEL, OP, TIMES, RELEASE, RENEW, EXPECT, STEP_KEYS };
 static const char *const own_names[] = {"at", "label", "op", "times", "release", "renew", "expect"};
-_Static_assert(HR_FIELD_LINE + 1 == HR_FIELD_COUNT, "every field but the last is a key of a step");
+static_assert(HR_FIELD_LINE + 1 == HR_FIELD_COUNT, "every field but the last is a key of a step");
 
 static bool read_keys(struct hr_cases_reader *r, hr_doc_node map, hr_doc_node ret_values[STEP_KEYS])
 {

@@ -7,7 +7,6 @@
 #ifndef HR_CLI_REPLAY_CASES_YAML_H
 #define HR_CLI_REPLAY_CASES_YAML_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

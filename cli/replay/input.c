@@ -10,8 +10,8 @@
 #include "cli/replay/replay.h"
 #include "cli/replay/stream.h"
 
-_Static_assert(HR_LINES_BUFFER_BYTES > HR_REQUEST_LINE_BYTES_MAX, "a line at its longest must reach the decoder");
-_Static_assert(HR_LINES_BUFFER_BYTES / 4 > HR_ACCESS_LINE_BYTES_MAX, "a shortened line must still be too long");
+static_assert(HR_LINES_BUFFER_BYTES > HR_REQUEST_LINE_BYTES_MAX, "a line at its longest must reach the decoder");
+static_assert(HR_LINES_BUFFER_BYTES / 4 > HR_ACCESS_LINE_BYTES_MAX, "a shortened line must still be too long");
 
 #define IP_FIELD_MAX 1000
 

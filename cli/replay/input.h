@@ -7,7 +7,6 @@
 #ifndef HR_CLI_REPLAY_INPUT_H
 #define HR_CLI_REPLAY_INPUT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"
@@ -26,11 +25,13 @@ bool hr_input_format_parse(const char *text, void *ret_format);
 bool hr_input_ip_field_parse(const char *text, void *ret_format);
 
 /* The row of --ip-field in a table of options. */
-#define HR_INPUT_IP_FIELD_OPTION(format)                                                                       \
-    {                                                                                                          \
-        "ip-field", "N", "the field of an access log that has the client's address: a number from 1, or last", \
-            .parse = hr_input_ip_field_parse, .to = (format), .must = "be last, or a number from 1 to 1000"    \
-    }
+#define HR_INPUT_IP_FIELD_OPTION(format)                                                   \
+    {"ip-field",                                                                           \
+     "N",                                                                                  \
+     "the field of an access log that has the client's address: a number from 1, or last", \
+     .parse = hr_input_ip_field_parse,                                                     \
+     .to = (format),                                                                       \
+     .must = "be last, or a number from 1 to 1000"}
 
 enum hr_input_step {
     HR_INPUT_OP,

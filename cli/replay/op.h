@@ -5,7 +5,6 @@
 #ifndef HR_CLI_REPLAY_OP_H
 #define HR_CLI_REPLAY_OP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

@@ -5,7 +5,6 @@
 #ifndef HR_CLI_REPLAY_REPLAY_H
 #define HR_CLI_REPLAY_REPLAY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -27,10 +27,10 @@ struct hr_request_decoder {
     struct hr_key_cost amounts[HR_ATTRIBUTES_MAX];
     char long_values[HR_ATTRIBUTES_MAX][HR_ATTRIBUTE_VALUE_BYTES_MAX];
     struct hr_span texts[HR_VALUES_MAX];
-    _Alignas(ARENA_ALIGNMENT) char arena[ARENA_BYTES];
+    alignas(ARENA_ALIGNMENT) char arena[ARENA_BYTES];
 };
 
-_Static_assert(HR_SELECTED_MAX <= HR_VALUES_MAX, "the texts have room for limits too");
+static_assert(HR_SELECTED_MAX <= HR_VALUES_MAX, "the texts have room for limits too");
 
 /* What one line is read into. */
 struct reading {
@@ -44,7 +44,7 @@ struct reading {
 
 /* jansson knows one allocator for the whole process and hands it no context. Within a decode, this thread's is the
  * decoder's arena; at any other time, and in any other thread, it is the heap. */
-static _Thread_local struct hr_request_decoder *active;
+static thread_local struct hr_request_decoder *active;
 
 static void *take_from_arena(size_t bytes)
 {
@@ -75,7 +75,7 @@ static void give_back(void *at)
 struct hr_request_decoder *hr_request_decoder_new(void)
 {
     json_set_alloc_funcs(take, give_back);
-    struct hr_request_decoder *decoder = aligned_alloc(_Alignof(struct hr_request_decoder), sizeof(*decoder));
+    struct hr_request_decoder *decoder = aligned_alloc(alignof(struct hr_request_decoder), sizeof(*decoder));
     if (decoder != NULL) {
         decoder->is_time_optional = false;
         decoder->default_kind = HR_OP_CHECK;

@@ -5,7 +5,6 @@
 #ifndef HR_CLI_REPLAY_STREAM_H
 #define HR_CLI_REPLAY_STREAM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

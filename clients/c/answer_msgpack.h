@@ -4,7 +4,6 @@
 #ifndef HR_CLIENTS_C_ANSWER_MSGPACK_H
 #define HR_CLIENTS_C_ANSWER_MSGPACK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "clients/c/error.h"

@@ -2,7 +2,6 @@
 #ifndef HR_CLIENTS_C_BUFFER_H
 #define HR_CLIENTS_C_BUFFER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "clients/c/headroom.h"

@@ -3,7 +3,6 @@
 #ifndef HR_CLIENTS_C_CLIENT_H
 #define HR_CLIENTS_C_CLIENT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "clients/c/answer_msgpack.h"

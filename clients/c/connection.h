@@ -4,7 +4,6 @@
 #ifndef HR_CLIENTS_C_CONNECTION_H
 #define HR_CLIENTS_C_CONNECTION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -4,8 +4,6 @@
 #ifndef HR_CLIENTS_C_ERROR_H
 #define HR_CLIENTS_C_ERROR_H
 
-#include <stdbool.h>
-
 #include "clients/c/headroom.h"
 
 struct hrc_error {

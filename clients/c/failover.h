@@ -3,7 +3,6 @@
 #ifndef HR_CLIENTS_C_FAILOVER_H
 #define HR_CLIENTS_C_FAILOVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "clients/c/client.h"

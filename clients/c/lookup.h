@@ -6,7 +6,6 @@
 #define HR_CLIENTS_C_LOOKUP_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "clients/c/error.h"

@@ -5,7 +5,6 @@
 #ifndef HR_CLIENTS_C_NODES_H
 #define HR_CLIENTS_C_NODES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "clients/c/error.h"

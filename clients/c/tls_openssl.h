@@ -3,8 +3,6 @@
 #ifndef HR_CLIENTS_C_TLS_OPENSSL_H
 #define HR_CLIENTS_C_TLS_OPENSSL_H
 
-#include <stdbool.h>
-
 #include "clients/c/buffer.h"
 #include "clients/c/error.h"
 #include "clients/c/headroom.h"

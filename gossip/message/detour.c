@@ -60,7 +60,7 @@ struct message {
 struct hr_detours *hr_detours_init(const struct hr_members *members, struct hr_outbox *outbox, uint64_t rng_seed,
                                    struct hr_bump *bump)
 {
-    struct hr_detours *detours = hr_bump_take(bump, 1, sizeof(*detours), _Alignof(struct hr_detours));
+    struct hr_detours *detours = hr_bump_take(bump, 1, sizeof(*detours), alignof(struct hr_detours));
     if (detours != NULL) {
         detours->members = members;
         detours->outbox = outbox;

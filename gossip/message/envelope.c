@@ -66,7 +66,7 @@ static struct hr_hash_key derive_key(const struct hr_hash_key *secret, const str
 
 void hr_envelope_init(struct hr_envelope *envelope, const struct hr_envelope_config *config, struct hr_bump *bump)
 {
-    struct hr_envelope_peer *slots = hr_bump_take(bump, SLOTS, sizeof(*slots), _Alignof(struct hr_envelope_peer));
+    struct hr_envelope_peer *slots = hr_bump_take(bump, SLOTS, sizeof(*slots), alignof(struct hr_envelope_peer));
     *envelope = (struct hr_envelope){
         .cluster = hr_plain_hash(config->cluster.at, config->cluster.bytes, 0),
         .self = config->self,

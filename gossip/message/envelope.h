@@ -32,7 +32,6 @@
 #ifndef HR_GOSSIP_MESSAGE_ENVELOPE_H
 #define HR_GOSSIP_MESSAGE_ENVELOPE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

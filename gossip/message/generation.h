@@ -12,7 +12,6 @@
 #ifndef HR_GOSSIP_MESSAGE_GENERATION_H
 #define HR_GOSSIP_MESSAGE_GENERATION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HR_REFUTATION_BITS 20

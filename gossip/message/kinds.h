@@ -7,7 +7,6 @@
 #ifndef HR_GOSSIP_MESSAGE_KINDS_H
 #define HR_GOSSIP_MESSAGE_KINDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/assert.h"

@@ -7,7 +7,6 @@
 #ifndef HR_GOSSIP_MESSAGE_OUTBOX_H
 #define HR_GOSSIP_MESSAGE_OUTBOX_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 #ifndef HR_GOSSIP_SWIM_MEMBER_H
 #define HR_GOSSIP_SWIM_MEMBER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

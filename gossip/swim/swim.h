@@ -19,7 +19,6 @@
 #ifndef HR_GOSSIP_SWIM_SWIM_H
 #define HR_GOSSIP_SWIM_SWIM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef HR_GOSSIP_SWIM_SWIM_STATE_H
 #define HR_GOSSIP_SWIM_SWIM_STATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "gossip/swim/swim.h"

@@ -21,7 +21,6 @@
 #ifndef HR_GOSSIP_SWIM_SWIM_WIRE_H
 #define HR_GOSSIP_SWIM_SWIM_WIRE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/le.h"

@@ -22,8 +22,8 @@ enum message_type { SUM = 1, RANGE = 2, WANT = 3, MAP_ENTRY = 4 };
 #define MESSAGE_BYTES (MAP_ENTRY_HEAD_BYTES + HR_REPLICATED_ENTRY_NAME_BYTES_MAX + HR_REPLICATED_ENTRY_VALUE_BYTES_MAX)
 #define TIME_SHIFT 16
 
-_Static_assert(RANGE_HEAD_BYTES + RANGE_ENTRIES_MAX * RANGE_ENTRY_BYTES <= MESSAGE_BYTES, "a range fits one message");
-_Static_assert(MESSAGE_BYTES <= HR_PEER_MESSAGE_BYTES_MAX, "an entry fits one message");
+static_assert(RANGE_HEAD_BYTES + RANGE_ENTRIES_MAX * RANGE_ENTRY_BYTES <= MESSAGE_BYTES, "a range fits one message");
+static_assert(MESSAGE_BYTES <= HR_PEER_MESSAGE_BYTES_MAX, "an entry fits one message");
 
 void hr_replicated_map_init(struct hr_replicated_map *map, uint32_t count_max, size_t arena_bytes, uint64_t self,
                             uint64_t rng_seed, struct hr_bump *bump)

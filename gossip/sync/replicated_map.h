@@ -10,7 +10,6 @@
 #ifndef HR_GOSSIP_SYNC_REPLICATED_MAP_H
 #define HR_GOSSIP_SYNC_REPLICATED_MAP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

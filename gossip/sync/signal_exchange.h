@@ -13,7 +13,6 @@
 #ifndef HR_GOSSIP_SYNC_SIGNAL_EXCHANGE_H
 #define HR_GOSSIP_SYNC_SIGNAL_EXCHANGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

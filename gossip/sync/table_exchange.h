@@ -10,7 +10,6 @@
 #ifndef HR_GOSSIP_SYNC_TABLE_EXCHANGE_H
 #define HR_GOSSIP_SYNC_TABLE_EXCHANGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

@@ -8,7 +8,6 @@
 #ifndef HR_GOSSIP_TRANSPORT_FRAME_H
 #define HR_GOSSIP_TRANSPORT_FRAME_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,7 +12,6 @@
 #ifndef HR_GOSSIP_TRANSPORT_GOSSIP_NNG_H
 #define HR_GOSSIP_TRANSPORT_GOSSIP_NNG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

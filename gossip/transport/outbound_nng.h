@@ -17,7 +17,6 @@
 
 #include <nng/nng.h>
 #include <nng/supplemental/tls/tls.h>
-#include <stdbool.h>
 
 #include "base/span.h"
 #include "gossip/swim/member.h"

@@ -7,7 +7,6 @@
 #ifndef HR_GOSSIP_TRANSPORT_RESOLVER_H
 #define HR_GOSSIP_TRANSPORT_RESOLVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"

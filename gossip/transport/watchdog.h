@@ -13,7 +13,6 @@
 #ifndef HR_GOSSIP_TRANSPORT_WATCHDOG_H
 #define HR_GOSSIP_TRANSPORT_WATCHDOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

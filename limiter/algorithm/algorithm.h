@@ -8,7 +8,6 @@
 #ifndef HR_LIMITER_ALGORITHM_ALGORITHM_H
 #define HR_LIMITER_ALGORITHM_ALGORITHM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"

@@ -6,8 +6,6 @@
 #ifndef HR_LIMITER_ALGORITHM_CAPABILITY_H
 #define HR_LIMITER_ALGORITHM_CAPABILITY_H
 
-#include <stdbool.h>
-
 #include "base/inline.h"
 
 enum hr_capability {

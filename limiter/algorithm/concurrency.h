@@ -5,7 +5,6 @@
 #ifndef HR_LIMITER_ALGORITHM_CONCURRENCY_H
 #define HR_LIMITER_ALGORITHM_CONCURRENCY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"

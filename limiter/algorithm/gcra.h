@@ -11,7 +11,6 @@
 #ifndef HR_LIMITER_ALGORITHM_GCRA_H
 #define HR_LIMITER_ALGORITHM_GCRA_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/u128.h"

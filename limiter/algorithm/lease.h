@@ -5,7 +5,6 @@
 #ifndef HR_LIMITER_ALGORITHM_LEASE_H
 #define HR_LIMITER_ALGORITHM_LEASE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

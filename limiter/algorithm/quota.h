@@ -8,7 +8,6 @@
 #ifndef HR_LIMITER_ALGORITHM_QUOTA_H
 #define HR_LIMITER_ALGORITHM_QUOTA_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/hash.h"

@@ -8,7 +8,6 @@
 #ifndef HR_LIMITER_ALGORITHM_SLIDING_LOG_H
 #define HR_LIMITER_ALGORITHM_SLIDING_LOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

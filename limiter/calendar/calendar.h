@@ -14,7 +14,6 @@
 #ifndef HR_LIMITER_CALENDAR_CALENDAR_H
 #define HR_LIMITER_CALENDAR_CALENDAR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "limiter/calendar/zone.h"

@@ -5,7 +5,6 @@
 #ifndef HR_LIMITER_CALENDAR_CIVIL_H
 #define HR_LIMITER_CALENDAR_CIVIL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/assert.h"

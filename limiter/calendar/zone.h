@@ -6,7 +6,6 @@
 #ifndef HR_LIMITER_CALENDAR_ZONE_H
 #define HR_LIMITER_CALENDAR_ZONE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

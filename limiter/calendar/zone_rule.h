@@ -5,7 +5,6 @@
 #ifndef HR_LIMITER_CALENDAR_ZONE_RULE_H
 #define HR_LIMITER_CALENDAR_ZONE_RULE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

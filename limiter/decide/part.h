@@ -9,7 +9,6 @@
 #ifndef HR_LIMITER_DECIDE_PART_H
 #define HR_LIMITER_DECIDE_PART_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -14,7 +14,7 @@
  * round. The others are spread over all rounds, or a large pool would delay the urgent reports with its bursts. */
 #define GROUP_ROUNDS 9U
 #define GROUPED_WORDS (16 * HR_USAGE_LAZY_ROUNDS)
-_Static_assert(HR_USAGE_LAZY_ROUNDS % GROUP_ROUNDS == 0, "the groups cover all rounds");
+static_assert(HR_USAGE_LAZY_ROUNDS % GROUP_ROUNDS == 0, "the groups cover all rounds");
 
 void hr_usage_pool_init(struct hr_usage_pool *pool, uint32_t records_max, const struct hr_usage_regions *regions,
                         struct hr_bump *bump)

@@ -6,7 +6,6 @@
 #ifndef HR_LIMITER_LOOSE_POOL_H
 #define HR_LIMITER_LOOSE_POOL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"
@@ -125,7 +124,7 @@ struct hr_usage_releases {
     struct hr_usage_release {
         struct hr_id128 lease;
         uint8_t regions; /* the bit of its region; 0: acknowledged */
-    } * ring;
+    } *ring;
 };
 
 /* What a report can change at its receiver, most first. urgency.h has the rules. */

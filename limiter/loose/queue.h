@@ -8,7 +8,6 @@
 #ifndef HR_LIMITER_LOOSE_QUEUE_H
 #define HR_LIMITER_LOOSE_QUEUE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"

@@ -96,7 +96,7 @@ void hr_refunds_settle(struct hr_usage_counter *counter, uint64_t units, const s
             hr_usage_note_refund(counter->cell, counter->version, units, counter->context);
             hr_usage_unbook(counter, units);
         }
-        record->awaited &= (uint8_t) ~(is_answer && !hr_defect(REFUND_STAYS) ? region : 0);
+        record->awaited &= (uint8_t)~(is_answer && !hr_defect(REFUND_STAYS) ? region : 0);
         record->late &= record->awaited;
         advance_round(counter);
     }

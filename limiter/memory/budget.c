@@ -1,7 +1,5 @@
 #include "limiter/memory/budget.h"
 
-#include <stdalign.h>
-
 #include "base/minmax.h"
 
 /* Fractions of a pool, as divisors. */

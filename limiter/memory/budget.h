@@ -11,7 +11,6 @@
 #ifndef HR_LIMITER_MEMORY_BUDGET_H
 #define HR_LIMITER_MEMORY_BUDGET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

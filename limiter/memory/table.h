@@ -19,7 +19,6 @@
 #ifndef HR_LIMITER_MEMORY_TABLE_H
 #define HR_LIMITER_MEMORY_TABLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
 #ifndef HR_LIMITER_PERSIST_DEBT_LOG_H
 #define HR_LIMITER_PERSIST_DEBT_LOG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

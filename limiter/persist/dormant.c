@@ -18,7 +18,7 @@ static void relabel(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_
     (void)hr_cell_drop_note(limiter, cell);
     hr_state_clear(&cell->state, &hr_cell_version(limiter, cell)->rule, context);
     hr_usage_forget(&limiter->usage, cell);
-    cell->flags &= (uint16_t) ~(HR_CELL_OUTSTANDING | HR_CELL_LOWERED);
+    cell->flags &= (uint16_t)~(HR_CELL_OUTSTANDING | HR_CELL_LOWERED);
     cell->id = id;
     if (cell->reserve != 0) {
         limiter->reserves.reserves[cell->reserve].counter = id;
@@ -53,7 +53,7 @@ static void flip_cell(struct hr_limiter *limiter, struct hr_cell *cell, const st
     hr_usage_forget(&limiter->usage, cell);
     if (other != NULL) {
         relabel(limiter, other, cell->id, context);
-        other->flags &= (uint16_t) ~(HR_CELL_STORED | HR_CELL_DIRTY | HR_CELL_FLIPPED);
+        other->flags &= (uint16_t)~(HR_CELL_STORED | HR_CELL_DIRTY | HR_CELL_FLIPPED);
     }
     relabel(limiter, cell, flipped->id, context);
     hr_cell_set_version(limiter, cell, version);

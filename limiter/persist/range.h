@@ -9,7 +9,6 @@
 #ifndef HR_LIMITER_PERSIST_RANGE_H
 #define HR_LIMITER_PERSIST_RANGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

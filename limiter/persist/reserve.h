@@ -17,7 +17,6 @@
 #ifndef HR_LIMITER_PERSIST_RESERVE_H
 #define HR_LIMITER_PERSIST_RESERVE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/hash.h"

@@ -13,8 +13,6 @@
 #ifndef HR_LIMITER_PERSIST_SAVE_H
 #define HR_LIMITER_PERSIST_SAVE_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "limiter/limiter.h"
 #include "limiter/persist/age.h"

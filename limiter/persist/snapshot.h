@@ -5,7 +5,6 @@
 #ifndef HR_LIMITER_PERSIST_SNAPSHOT_H
 #define HR_LIMITER_PERSIST_SNAPSHOT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/hash.h"

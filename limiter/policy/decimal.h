@@ -3,7 +3,6 @@
 #ifndef HR_LIMITER_POLICY_DECIMAL_H
 #define HR_LIMITER_POLICY_DECIMAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

@@ -5,7 +5,6 @@
 #ifndef HR_LIMITER_POLICY_LIMIT_H
 #define HR_LIMITER_POLICY_LIMIT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

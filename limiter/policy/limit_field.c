@@ -6,9 +6,9 @@ static_assert(HR_LIMIT_FIELDS <= 64, "a set of fields is a uint64_t");
 
 /* The offset of a member. One of another type does not compile; an enum has the type uint32_t. */
 #define MEMBER(member) (((struct hr_limit *)NULL)->member)
-#define BOOL_AT(member) _Generic(MEMBER(member), bool : offsetof(struct hr_limit, member))
-#define U32_AT(member) _Generic(MEMBER(member), uint32_t : offsetof(struct hr_limit, member))
-#define U64_AT(member) _Generic(MEMBER(member), uint64_t : offsetof(struct hr_limit, member))
+#define BOOL_AT(member) _Generic(MEMBER(member), bool: offsetof(struct hr_limit, member))
+#define U32_AT(member) _Generic(MEMBER(member), uint32_t: offsetof(struct hr_limit, member))
+#define U64_AT(member) _Generic(MEMBER(member), uint64_t: offsetof(struct hr_limit, member))
 
 #define CUSTOM .type = HR_TYPE_CUSTOM
 #define BOOL(member) .type = HR_TYPE_BOOL, .offset = BOOL_AT(member)

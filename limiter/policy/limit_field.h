@@ -5,7 +5,6 @@
 #ifndef HR_LIMITER_POLICY_LIMIT_FIELD_H
 #define HR_LIMITER_POLICY_LIMIT_FIELD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

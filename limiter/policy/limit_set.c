@@ -1,7 +1,5 @@
 #include "limiter/policy/limit_set.h"
 
-#include <stdalign.h>
-
 #include "base/assert.h"
 #include "base/bump.h"
 #include "base/hash.h"

@@ -8,7 +8,6 @@
 #ifndef HR_LIMITER_POLICY_LIMIT_SET_H
 #define HR_LIMITER_POLICY_LIMIT_SET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
 #ifndef HR_LIMITER_POLICY_LIST_H
 #define HR_LIMITER_POLICY_LIST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

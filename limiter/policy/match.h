@@ -4,8 +4,6 @@
 #ifndef HR_LIMITER_POLICY_MATCH_H
 #define HR_LIMITER_POLICY_MATCH_H
 
-#include <stdbool.h>
-
 #include "base/span.h"
 #include "limiter/policy/limit.h"
 

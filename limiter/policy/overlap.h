@@ -5,8 +5,6 @@
 #ifndef HR_LIMITER_POLICY_OVERLAP_H
 #define HR_LIMITER_POLICY_OVERLAP_H
 
-#include <stdbool.h>
-
 #include "limiter/policy/limit.h"
 
 /* True if no request meets the condition. */

@@ -8,8 +8,6 @@
 #ifndef HR_LIMITER_POLICY_PATH_KEY_H
 #define HR_LIMITER_POLICY_PATH_KEY_H
 
-#include <stdbool.h>
-
 #include "base/span.h"
 #include "limiter/policy/limit.h"
 #include "limiter/policy/policy.h"

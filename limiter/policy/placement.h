@@ -9,8 +9,6 @@
 #ifndef HR_LIMITER_POLICY_PLACEMENT_H
 #define HR_LIMITER_POLICY_PLACEMENT_H
 
-#include <stdbool.h>
-
 #include "base/hash.h"
 #include "limiter/policy/limit.h"
 

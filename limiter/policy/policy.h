@@ -4,7 +4,6 @@
 #ifndef HR_LIMITER_POLICY_POLICY_H
 #define HR_LIMITER_POLICY_POLICY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

@@ -25,7 +25,7 @@ const struct hr_span *hr_staged_value(const struct hr_staged *staged, struct hr_
 
 static uint32_t bit_of(const struct hr_policy *policy, const struct hr_declared_attribute *declared)
 {
-    _Static_assert(HR_DECLARED_ATTRIBUTES_MAX <= 32, "a set of declared attributes needs a wider type");
+    static_assert(HR_DECLARED_ATTRIBUTES_MAX <= 32, "a set of declared attributes needs a wider type");
     return UINT32_C(1) << (declared - policy->attributes);
 }
 

@@ -15,7 +15,6 @@
 #ifndef HR_LIMITER_POLICY_STAGE_H
 #define HR_LIMITER_POLICY_STAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -2,7 +2,6 @@
 #ifndef HR_LIMITER_POLICY_STATUS_SET_H
 #define HR_LIMITER_POLICY_STATUS_SET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/assert.h"

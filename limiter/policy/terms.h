@@ -6,7 +6,6 @@
 #ifndef HR_LIMITER_POLICY_TERMS_H
 #define HR_LIMITER_POLICY_TERMS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/assert.h"

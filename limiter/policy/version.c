@@ -1,6 +1,5 @@
 #include "limiter/policy/version.h"
 
-#include <stdalign.h>
 #include <string.h>
 
 #include "base/assert.h"

@@ -9,7 +9,6 @@
 #ifndef HR_LIMITER_POLICY_VERSION_H
 #define HR_LIMITER_POLICY_VERSION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

@@ -17,7 +17,6 @@
 #ifndef HR_LIMITER_SIGNAL_LIST_EDITS_H
 #define HR_LIMITER_SIGNAL_LIST_EDITS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

@@ -11,7 +11,6 @@
 #ifndef HR_LIMITER_SIGNAL_SIGNALS_H
 #define HR_LIMITER_SIGNAL_SIGNALS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

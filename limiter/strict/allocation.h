@@ -14,7 +14,6 @@
 #ifndef HR_LIMITER_STRICT_ALLOCATION_H
 #define HR_LIMITER_STRICT_ALLOCATION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

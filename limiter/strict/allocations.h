@@ -4,7 +4,6 @@
 #ifndef HR_LIMITER_STRICT_ALLOCATIONS_H
 #define HR_LIMITER_STRICT_ALLOCATIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/hash.h"

@@ -12,7 +12,6 @@
 #ifndef HR_LIMITER_STRICT_SHARE_H
 #define HR_LIMITER_STRICT_SHARE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"

@@ -5,7 +5,6 @@
 #ifndef HR_NODE_ADMIN_ADMIN_H
 #define HR_NODE_ADMIN_ADMIN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 

@@ -7,7 +7,6 @@
 #ifndef HR_NODE_ADMIN_CONTROL_H
 #define HR_NODE_ADMIN_CONTROL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"

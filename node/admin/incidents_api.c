@@ -8,7 +8,7 @@
 /* Each list also has a sum. */
 #define ENTRIES_MAX (HR_REGIONS_MAX * HR_CAUSES * (HR_INCIDENTS_KEPT + 1))
 #define ENTRY_BYTES_MAX (2 * HR_CONFIG_NAME_BYTES_MAX + 256)
-_Static_assert(ENTRY_BYTES_MAX <= HR_ANSWER_BYTES_MAX / ENTRIES_MAX, "the answer fits with full lists");
+static_assert(ENTRY_BYTES_MAX <= HR_ANSWER_BYTES_MAX / ENTRIES_MAX, "the answer fits with full lists");
 
 struct entry {
     struct hr_incident incident;

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <unistd.h>
 
 /* A pipe that somebody holds and does not read, a terminal that was stopped: to write there would wait. O_NONBLOCK is

@@ -36,9 +36,9 @@ bool hr_self_describe(const struct hr_node_config *config, struct hr_self_ports 
     struct hr_member self = {.incarnation = 1, .state = HR_MEMBER_ALIVE, .weight = config->weight};
     struct hr_address rpc = with_port(&config->advertise.rpc, ports.rpc);
     struct hr_address gossip = with_port(&config->advertise.gossip, ports.gossip);
-    _Static_assert(sizeof(self.name) == sizeof(config->name) && sizeof(self.region) == sizeof(config->region) &&
-                       sizeof(self.host) == sizeof(config->host),
-                   "what a node file may hold fits into a member");
+    static_assert(sizeof(self.name) == sizeof(config->name) && sizeof(self.region) == sizeof(config->region) &&
+                      sizeof(self.host) == sizeof(config->host),
+                  "what a node file may hold fits into a member");
     self.id = hr_member_id(hr_span_of(config->region), hr_span_of(config->name));
     memcpy(self.name, config->name, sizeof(self.name));
     memcpy(self.region, config->region, sizeof(self.region));

@@ -4,8 +4,8 @@
 
 #define COUNT_MASK 3U
 
-_Static_assert(HR_FIRST_DENIALS <= COUNT_MASK, "a slot counts in two bits");
-_Static_assert(HR_FIRST_DENIALS_COUNTERS_MAX < HR_FIRST_DENIALS_SLOTS, "a probe ends at a free slot");
+static_assert(HR_FIRST_DENIALS <= COUNT_MASK, "a slot counts in two bits");
+static_assert(HR_FIRST_DENIALS_COUNTERS_MAX < HR_FIRST_DENIALS_SLOTS, "a probe ends at a free slot");
 
 /* `divisor`: the denial may use that fraction of the bounds. */
 static bool count(struct hr_first_denials *firsts, uint64_t id, uint32_t divisor)

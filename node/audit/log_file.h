@@ -7,7 +7,6 @@
 #ifndef HR_NODE_AUDIT_LOG_FILE_H
 #define HR_NODE_AUDIT_LOG_FILE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

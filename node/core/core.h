@@ -15,7 +15,6 @@
 #ifndef HR_NODE_CORE_CORE_H
 #define HR_NODE_CORE_CORE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

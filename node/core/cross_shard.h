@@ -17,8 +17,6 @@
 #ifndef HR_NODE_CORE_CROSS_SHARD_H
 #define HR_NODE_CORE_CROSS_SHARD_H
 
-#include <stdalign.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

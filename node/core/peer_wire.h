@@ -8,8 +8,6 @@
 #ifndef HR_NODE_CORE_PEER_WIRE_H
 #define HR_NODE_CORE_PEER_WIRE_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "base/span.h"
 #include "rpc/msgpack/pack_msgpack.h"

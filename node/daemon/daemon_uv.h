@@ -5,8 +5,6 @@
 #ifndef HR_NODE_DAEMON_DAEMON_UV_H
 #define HR_NODE_DAEMON_DAEMON_UV_H
 
-#include <stdbool.h>
-
 #include "node/config/node/config_yaml.h"
 #include "node/core/core.h"
 #include "node/text/problem.h"

@@ -1,7 +1,6 @@
 #include "node/metrics/label_counts.h"
 
 #include <assert.h>
-#include <stdalign.h>
 #include <string.h>
 
 #include "base/minmax.h"

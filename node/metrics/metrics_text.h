@@ -6,7 +6,6 @@
 #ifndef HR_NODE_METRICS_METRICS_TEXT_H
 #define HR_NODE_METRICS_METRICS_TEXT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 #ifndef HR_NODE_METRICS_METRICS_WRITER_H
 #define HR_NODE_METRICS_METRICS_WRITER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,7 +12,6 @@
 #ifndef HR_NODE_METRICS_OBSERVER_H
 #define HR_NODE_METRICS_OBSERVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/rng.h"

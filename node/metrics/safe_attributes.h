@@ -5,7 +5,6 @@
 #ifndef HR_NODE_METRICS_SAFE_ATTRIBUTES_H
 #define HR_NODE_METRICS_SAFE_ATTRIBUTES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/hash.h"

@@ -1,7 +1,5 @@
 #include "node/metrics/topk.h"
 
-#include <stdalign.h>
-
 #include "base/assert.h"
 #include "base/minmax.h"
 

@@ -14,7 +14,6 @@
 #ifndef HR_NODE_METRICS_TOPK_H
 #define HR_NODE_METRICS_TOPK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

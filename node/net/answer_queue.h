@@ -5,7 +5,6 @@
 #ifndef HR_NODE_NET_ANSWER_QUEUE_H
 #define HR_NODE_NET_ANSWER_QUEUE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/assert.h"

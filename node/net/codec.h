@@ -13,7 +13,6 @@
 #ifndef HR_NODE_NET_CODEC_H
 #define HR_NODE_NET_CODEC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

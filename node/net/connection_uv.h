@@ -36,7 +36,6 @@
 #ifndef HR_NODE_NET_CONNECTION_UV_H
 #define HR_NODE_NET_CONNECTION_UV_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -7,7 +7,6 @@
 #ifndef HR_NODE_NET_INBOX_UV_H
 #define HR_NODE_NET_INBOX_UV_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>

@@ -4,8 +4,6 @@
 #ifndef HR_NODE_NET_LINK_H
 #define HR_NODE_NET_LINK_H
 
-#include <stdbool.h>
-
 struct hr_link {
     struct hr_link *prev, *next;
 };

@@ -22,7 +22,6 @@
 #ifndef HR_NODE_NET_PEER_UV_H
 #define HR_NODE_NET_PEER_UV_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -9,7 +9,6 @@
 #ifndef HR_NODE_NET_TLS_OPENSSL_H
 #define HR_NODE_NET_TLS_OPENSSL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,7 +10,6 @@
 #ifndef HR_NODE_SHARD_COUNTER_LOG_H
 #define HR_NODE_SHARD_COUNTER_LOG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

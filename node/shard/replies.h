@@ -23,7 +23,6 @@
 #ifndef HR_NODE_SHARD_REPLIES_H
 #define HR_NODE_SHARD_REPLIES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

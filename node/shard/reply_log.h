@@ -10,7 +10,6 @@
 #define HR_NODE_SHARD_REPLY_LOG_H
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -1,6 +1,5 @@
 #include "node/shard/waiting.h"
 
-#include <stdalign.h>
 #include <string.h>
 
 #include "base/assert.h"

@@ -8,7 +8,6 @@
 #ifndef HR_NODE_SHARD_WAITING_H
 #define HR_NODE_SHARD_WAITING_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

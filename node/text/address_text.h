@@ -5,7 +5,6 @@
 #ifndef HR_NODE_TEXT_ADDRESS_TEXT_H
 #define HR_NODE_TEXT_ADDRESS_TEXT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #ifndef HR_NODE_TEXT_FILE_BYTES_H
 #define HR_NODE_TEXT_FILE_BYTES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

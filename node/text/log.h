@@ -15,7 +15,6 @@
 #ifndef HR_NODE_TEXT_LOG_H
 #define HR_NODE_TEXT_LOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #ifndef HR_NODE_TEXT_OPTIONS_H
 #define HR_NODE_TEXT_OPTIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

@@ -4,7 +4,6 @@
 #define HR_NODE_TEXT_PROBLEM_H
 
 #include <stdarg.h>
-#include <stdbool.h>
 
 struct hr_problem {
     char what[512];

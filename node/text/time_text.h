@@ -4,7 +4,6 @@
 #ifndef HR_NODE_TEXT_TIME_TEXT_H
 #define HR_NODE_TEXT_TIME_TEXT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

@@ -1,7 +1,6 @@
 #include "node/text/value_text.h"
 
 #include <math.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/utf8.h"

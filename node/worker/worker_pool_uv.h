@@ -12,7 +12,6 @@
 #ifndef HR_NODE_WORKER_WORKER_POOL_UV_H
 #define HR_NODE_WORKER_WORKER_POOL_UV_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

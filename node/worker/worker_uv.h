@@ -13,7 +13,6 @@
 #ifndef HR_NODE_WORKER_WORKER_UV_H
 #define HR_NODE_WORKER_WORKER_UV_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -25,7 +25,7 @@ struct hr_commit_context {
     uint8_t message[HR_HELD_BYTES_MAX];
 };
 
-_Static_assert(HR_HOLD_BYTES_MAX <= HR_HELD_BYTES_MAX, "message has room for either");
+static_assert(HR_HOLD_BYTES_MAX <= HR_HELD_BYTES_MAX, "message has room for either");
 
 /* True if a denial changes this limit's counters. */
 static inline bool hr_limit_counts_denial(const struct hr_limit *limit)

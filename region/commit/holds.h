@@ -32,7 +32,6 @@
 #ifndef HR_REGION_COMMIT_HOLDS_H
 #define HR_REGION_COMMIT_HOLDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

@@ -5,7 +5,6 @@
 #ifndef HR_REGION_COMMIT_RECENT_H
 #define HR_REGION_COMMIT_RECENT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

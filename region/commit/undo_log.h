@@ -6,7 +6,6 @@
 #ifndef HR_REGION_COMMIT_UNDO_LOG_H
 #define HR_REGION_COMMIT_UNDO_LOG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

@@ -13,7 +13,6 @@
 #ifndef HR_REGION_HOT_DEMAND_H
 #define HR_REGION_HOT_DEMAND_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

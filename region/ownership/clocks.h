@@ -15,7 +15,6 @@
 #ifndef HR_REGION_OWNERSHIP_CLOCKS_H
 #define HR_REGION_OWNERSHIP_CLOCKS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -13,7 +13,6 @@
 #ifndef HR_REGION_OWNERSHIP_PLAN_H
 #define HR_REGION_OWNERSHIP_PLAN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "region/layout.h"

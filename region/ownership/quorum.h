@@ -21,7 +21,6 @@
 #ifndef HR_REGION_OWNERSHIP_QUORUM_H
 #define HR_REGION_OWNERSHIP_QUORUM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,7 +12,6 @@
 #ifndef HR_REGION_OWNERSHIP_REMOTE_CLOCKS_H
 #define HR_REGION_OWNERSHIP_REMOTE_CLOCKS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

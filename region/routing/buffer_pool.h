@@ -5,7 +5,6 @@
 #ifndef HR_REGION_ROUTING_BUFFER_POOL_H
 #define HR_REGION_ROUTING_BUFFER_POOL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

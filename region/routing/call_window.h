@@ -8,7 +8,6 @@
 #ifndef HR_REGION_ROUTING_CALL_WINDOW_H
 #define HR_REGION_ROUTING_CALL_WINDOW_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/minmax.h"

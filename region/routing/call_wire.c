@@ -94,7 +94,7 @@ enum hr_err hr_wire_get_call(struct hr_le_reader *in, struct hr_delta_coding *te
     call.left_us = hr_le_read_u32(in);
     call.method = (enum hr_method)method;
     call.takes_compact = (hops & HOPS_TAKES_COMPACT) != 0;
-    call.hops = hops & (uint8_t) ~(HOPS_SILENT | HOPS_TAKES_COMPACT);
+    call.hops = hops & (uint8_t)~(HOPS_SILENT | HOPS_TAKES_COMPACT);
     call.origin = call.hops > 1 ? hr_le_read_u64(in) : 0;
     call.silent = has_silent ? hr_le_read_u64(in) : 0;
     enum hr_routing routing = hr_method_info((enum hr_method)method)->routing;
@@ -140,10 +140,10 @@ enum hr_err hr_wire_get_answer(struct hr_le_reader *in, struct hr_delta_coding *
 
 enum hr_method hr_hold_verb_method(enum hr_hold_verb verb)
 {
-    static const enum hr_method methods[] = {
-        [HR_HOLD_TAKE] = HR_METHOD_CHECK,    [HR_HOLD_PEEK] = HR_METHOD_CHECK,    [HR_HOLD_DENIED] = HR_METHOD_CHECK,
-        [HR_HOLD_REFUND] = HR_METHOD_REFUND, [HR_HOLD_CHARGE] = HR_METHOD_CHARGE, [HR_HOLD_RESET] = HR_METHOD_RESET,
-        [HR_HOLD_REPORT] = HR_METHOD_REPORT, [HR_HOLD_USAGE] = HR_METHOD_USAGE};
+    static const enum hr_method methods[] = {[HR_HOLD_TAKE] = HR_METHOD_CHECK,    [HR_HOLD_PEEK] = HR_METHOD_CHECK,
+                                             [HR_HOLD_DENIED] = HR_METHOD_CHECK,  [HR_HOLD_REFUND] = HR_METHOD_REFUND,
+                                             [HR_HOLD_CHARGE] = HR_METHOD_CHARGE, [HR_HOLD_RESET] = HR_METHOD_RESET,
+                                             [HR_HOLD_REPORT] = HR_METHOD_REPORT, [HR_HOLD_USAGE] = HR_METHOD_USAGE};
     return methods[verb];
 }
 

@@ -20,7 +20,6 @@
 #ifndef HR_REGION_ROUTING_CALL_WIRE_H
 #define HR_REGION_ROUTING_CALL_WIRE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

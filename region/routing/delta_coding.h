@@ -11,7 +11,6 @@
 #ifndef HR_REGION_ROUTING_DELTA_CODING_H
 #define HR_REGION_ROUTING_DELTA_CODING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -15,7 +15,6 @@
 #ifndef HR_REGION_ROUTING_FAIR_QUEUE_H
 #define HR_REGION_ROUTING_FAIR_QUEUE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

@@ -11,7 +11,6 @@
 #ifndef HR_REGION_ROUTING_HEAVY_SHARE_H
 #define HR_REGION_ROUTING_HEAVY_SHARE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"

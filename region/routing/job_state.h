@@ -5,8 +5,6 @@
 #ifndef HR_REGION_ROUTING_JOB_STATE_H
 #define HR_REGION_ROUTING_JOB_STATE_H
 
-#include <stdbool.h>
-
 enum hr_job_state {
     HR_JOB_FREE,         /* the entry is unused */
     HR_JOB_NEW,          /* not started; a part of a check_many waits here for earlier parts */

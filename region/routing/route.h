@@ -7,7 +7,6 @@
 #ifndef HR_REGION_ROUTING_ROUTE_H
 #define HR_REGION_ROUTING_ROUTE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HR_TRIED_MAX 2U

@@ -3,7 +3,6 @@
 #ifndef HR_REGION_TRANSFER_REPLIES_H
 #define HR_REGION_TRANSFER_REPLIES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

@@ -12,7 +12,6 @@
 #ifndef HR_REGION_TRANSFER_STREAM_H
 #define HR_REGION_TRANSFER_STREAM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -15,7 +15,6 @@
 #ifndef HR_REGION_VIEW_PARTITION_MAP_H
 #define HR_REGION_VIEW_PARTITION_MAP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef HR_REGION_VIEW_SAVE_MARKS_H
 #define HR_REGION_VIEW_SAVE_MARKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/defect.h"

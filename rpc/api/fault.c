@@ -10,11 +10,11 @@ static const struct hr_span names[] = {
 #undef X
 };
 
-#define X(name, text) _Static_assert(sizeof(#name) - 1 <= HR_CODE_BYTES_MAX, "a code's name outgrows its bound");
+#define X(name, text) static_assert(sizeof(#name) - 1 <= HR_CODE_BYTES_MAX, "a code's name outgrows its bound");
 HR_CODE_LIST(X)
 #undef X
 
-_Static_assert(sizeof(names) / sizeof(names[0]) == HR_CODE_COUNT, "INTERNAL is not the last code");
+static_assert(sizeof(names) / sizeof(names[0]) == HR_CODE_COUNT, "INTERNAL is not the last code");
 
 struct hr_span hr_code_name(enum hr_code code)
 {

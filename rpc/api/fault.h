@@ -8,7 +8,6 @@
 #ifndef HR_RPC_API_FAULT_H
 #define HR_RPC_API_FAULT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

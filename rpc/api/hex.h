@@ -3,8 +3,6 @@
 #ifndef HR_RPC_API_HEX_H
 #define HR_RPC_API_HEX_H
 
-#include <stdbool.h>
-
 #include "base/hash.h"
 #include "base/span.h"
 

@@ -10,7 +10,6 @@
 #ifndef HR_RPC_API_MESSAGE_H
 #define HR_RPC_API_MESSAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

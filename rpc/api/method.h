@@ -3,7 +3,6 @@
 #ifndef HR_RPC_API_METHOD_H
 #define HR_RPC_API_METHOD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

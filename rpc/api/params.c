@@ -847,7 +847,7 @@ void hr_params_encode(const struct hr_params *params, struct hr_packer *packer)
 #define LEARNED_OF_OTHERS 4
 
 /* A template can stand for a flag or a number. Other values may point into the map that they came from. */
-#define IS_NUMBER(field) _Generic(from->field, bool : true, uint16_t : true, uint64_t : true, default : false)
+#define IS_NUMBER(field) _Generic(from->field, bool: true, uint16_t: true, uint64_t: true, default: false)
 #define IF_NUMBER(name, key, field, ...) | (IS_NUMBER(field) ? P(name) : 0)
 
 #define IS_OF_CHECK(name) ((P(name) & HR_CHECK_PARAMS & ~P(ATTRIBUTES)) != 0)

@@ -7,7 +7,6 @@
 #ifndef HR_RPC_API_PARAMS_H
 #define HR_RPC_API_PARAMS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/hash.h"
@@ -158,7 +157,7 @@ enum hr_param { HR_PARAM_LIST(HR_PARAM_ENUM) HR_PARAM_COUNT };
 
 /* A set of parameters is a uint64_t with these bits. */
 #define HR_PARAM_BIT(param) (UINT64_C(1) << (param))
-_Static_assert(HR_PARAM_COUNT <= 64, "a set of parameters needs a wider type");
+static_assert(HR_PARAM_COUNT <= 64, "a set of parameters needs a wider type");
 
 #define HR_PARAM_FIELD(name, key, field, type, ...) HR_PARAM_TYPE_##type field;
 

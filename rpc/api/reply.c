@@ -6,10 +6,7 @@
 #include "rpc/api/remember.h"
 #include "rpc/msgpack/put.h"
 
-#define TEXT(literal)                  \
-    {                                  \
-        (literal), sizeof(literal) - 1 \
-    }
+#define TEXT(literal) {(literal), sizeof(literal) - 1}
 
 static const struct hr_span action_names[] = {
     [HR_ALLOW] = TEXT("allow"), [HR_DELAY] = TEXT("delay"), [HR_DENY] = TEXT("deny")};
@@ -41,14 +38,14 @@ enum hr_err hr_origin_init(struct hr_origin *origin, struct hr_span node, struct
 
 /* The longest row, every name and number at its longest, must have room. It has a lease and
  * region_remaining, which are longer than the window_ms with refills or more_after_ms that other rows have. */
-_Static_assert(
+static_assert(
     sizeof(" name allowed mode limit remaining retry_after_ms reset_after_ms share lease region_remaining hidden") + 3 +
             HR_LIMIT_NAME_BYTES_MAX + 3 + sizeof(" enforce") + 5 * HR_PUT_INTEGER_BYTES + 2 + HR_LEASE_TEXT_BYTES <=
         HR_ROW_BYTES_MAX,
     "a row may outgrow its room");
 
-_Static_assert(HR_ROW_KEY_COUNT <= 15 && HR_DECISION_KEY_COUNT + 1 <= 15,
-               "a map's head is one byte, also with `refunded`");
+static_assert(HR_ROW_KEY_COUNT <= 15 && HR_DECISION_KEY_COUNT + 1 <= 15,
+              "a map's head is one byte, also with `refunded`");
 
 /* As KEY, where there is room. */
 #define PUT_KEY(at, name) HR_PUT_LITERAL(hr_put_byte((at), 0xa0 | (sizeof(name) - 1)), name)

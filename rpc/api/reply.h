@@ -6,7 +6,6 @@
 #ifndef HR_RPC_API_REPLY_H
 #define HR_RPC_API_REPLY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

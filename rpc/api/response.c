@@ -5,10 +5,7 @@
 #include "rpc/api/reply.h"
 #include "rpc/msgpack/pairs.h"
 
-#define TEXT(literal)                  \
-    {                                  \
-        (literal), sizeof(literal) - 1 \
-    }
+#define TEXT(literal) {(literal), sizeof(literal) - 1}
 
 /* A bit for each key that must be there. */
 #define ROW_REQUIRED ((1U << HR_ROW_BASE_COUNT) - 1)

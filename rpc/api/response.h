@@ -7,7 +7,6 @@
 #ifndef HR_RPC_API_RESPONSE_H
 #define HR_RPC_API_RESPONSE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

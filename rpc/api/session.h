@@ -17,7 +17,6 @@
 #ifndef HR_RPC_API_SESSION_H
 #define HR_RPC_API_SESSION_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

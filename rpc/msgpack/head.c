@@ -1,6 +1,5 @@
 #include "rpc/msgpack/head.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* The formats 0xc0 to 0xdf: a byte that names them, a big-endian field (the number itself, or a length), and for ext a
@@ -15,7 +14,7 @@ static const struct form {
     {FIXED_EXT, 0}, {FIXED_EXT, 0}, {FIXED_EXT, 0}, {FIXED_EXT, 0}, {TEXT, 1},   {TEXT, 2},     {TEXT, 4},
     {ARRAY, 2},     {ARRAY, 4},     {MAP, 2},       {MAP, 4},
 };
-_Static_assert(sizeof(forms) / sizeof(forms[0]) == 0xe0 - 0xc0, "one form for each first byte from 0xc0 to 0xdf");
+static_assert(sizeof(forms) / sizeof(forms[0]) == 0xe0 - 0xc0, "one form for each first byte from 0xc0 to 0xdf");
 
 static void set(struct hr_head *head, enum hr_kind kind, uint32_t bytes, uint32_t length, uint64_t number)
 {

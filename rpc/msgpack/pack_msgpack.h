@@ -9,7 +9,6 @@
 #ifndef HR_RPC_MSGPACK_PACK_MSGPACK_H
 #define HR_RPC_MSGPACK_PACK_MSGPACK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -6,7 +6,6 @@
 #define HR_RPC_MSGPACK_PUT_H
 
 #include <endian.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

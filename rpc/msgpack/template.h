@@ -6,7 +6,6 @@
 #ifndef HR_RPC_MSGPACK_TEMPLATE_H
 #define HR_RPC_MSGPACK_TEMPLATE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 #ifndef HR_RPC_MSGPACK_UNPACK_H
 #define HR_RPC_MSGPACK_UNPACK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

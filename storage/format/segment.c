@@ -176,7 +176,7 @@ static void read_rule(struct hr_segment_reader *reader, uint32_t slot)
     rule->is_dormant = is_extended && rule->period_ns == 1;
     rule->may_owe = is_extended && rule->limit.lo == 1;
     rule->limit = hr_le_read_id(&reader->in);
-    rule->algorithm = hr_le_read_u8(&reader->in) & (uint8_t) ~(rule->is_dormant ? ALGORITHM_DORMANT : 0);
+    rule->algorithm = hr_le_read_u8(&reader->in) & (uint8_t)~(rule->is_dormant ? ALGORITHM_DORMANT : 0);
     rule->rate = hr_varint_read(&reader->in);
     rule->period_ns = hr_varint_read(&reader->in);
     reader->filed |= 1U << slot;

@@ -23,7 +23,6 @@
 #ifndef HR_STORAGE_FORMAT_SEGMENT_H
 #define HR_STORAGE_FORMAT_SEGMENT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

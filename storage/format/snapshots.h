@@ -8,7 +8,6 @@
 #ifndef HR_STORAGE_FORMAT_SNAPSHOTS_H
 #define HR_STORAGE_FORMAT_SNAPSHOTS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,6 +1,5 @@
 #include "storage/lmdb/pages.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "storage/format/record.h"

@@ -1,6 +1,5 @@
 /* Feeds arbitrary bytes to the decoders of the messages by which nodes decide together. What one accepts must encode to
  * the same bytes again. The input: which message, and its body. */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -97,7 +96,7 @@ static bool again_settle(struct hr_span body, struct hr_le_writer *out)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
-    static bool (*const again[])(struct hr_span body, struct hr_le_writer * out) = {
+    static bool (*const again[])(struct hr_span body, struct hr_le_writer *out) = {
         again_calls, again_answers, again_hold, again_held, again_settle,
     };
     static uint8_t written[OUT_BYTES];

@@ -1,6 +1,5 @@
 /* Feeds arbitrary bytes to the reader of node files. What it accepts must keep every bound of its header; what it
  * refuses must come with a reason and a place. */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>

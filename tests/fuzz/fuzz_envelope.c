@@ -1,6 +1,5 @@
 /* Feeds arbitrary bytes to an envelope, as they are and sealed anew by a holder of the secret. As they are nothing may
  * open; what opens must lie within the packet, and opens once. */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>

@@ -1,6 +1,5 @@
 /* Feeds arbitrary bytes to the decoders of heartbeats, clocks, votes and partition maps. What is accepted must encode
  * to the same bytes again. */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,5 @@
 /* Feeds arbitrary bytes to the reader of limits files. What it accepts must be limits that the limiter can take as
  * valid and that read back from their maps; what it refuses must come with a reason and a place. */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>

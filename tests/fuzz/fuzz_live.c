@@ -29,7 +29,7 @@ static struct hr_signal_exchange exchange;
 static struct hr_list_edits edits;
 static struct hr_table_exchange lists;
 static struct hr_outbox outbox;
-static uint8_t memory[10U << 20] __attribute__((aligned(64)));
+static alignas(64) uint8_t memory[10U << 20];
 
 static void require(bool holds)
 {

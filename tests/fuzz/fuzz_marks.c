@@ -18,7 +18,7 @@ static void require(bool holds)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static uint8_t memory[17U << 20] __attribute__((aligned(64)));
+    static alignas(64) uint8_t memory[17U << 20];
     struct hr_bump bump = {.at = memory};
     struct hr_marks marks;
     struct hr_table_exchange exchange;

@@ -38,7 +38,7 @@ static void copy(struct hr_live_table *from, struct hr_live_table *to, struct hr
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static uint8_t memory[2 * TABLE_BYTES + (1U << 20)] __attribute__((aligned(64)));
+    static alignas(64) uint8_t memory[2 * TABLE_BYTES + (1U << 20)];
     static const struct hr_override_entry *page[1024];
     const struct hr_wall now = {1000 * HR_NS_PER_S};
     struct hr_bump bump = {.at = memory};

@@ -2,7 +2,6 @@
  * and hold no partition but by a partition map. The input: any number of parts, each behind a kind, one byte, and its
  * length, two bytes, little-endian: 0 a heartbeat, 1 a vote, 2 a message of the stream, 3 a message within such a
  * message, whose head is made valid; 4 and 5 a record's payload. */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

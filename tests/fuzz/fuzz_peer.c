@@ -1,6 +1,5 @@
 /* Feeds arbitrary bytes to the reader of packets between nodes. What it accepts lies within the input and its bound,
  * and reads back from what packing it gives. */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>

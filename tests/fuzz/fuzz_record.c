@@ -1,6 +1,5 @@
 /* Feeds arbitrary bytes to the decoder of records, as they are and, since no chance input has a valid checksum, sealed
  * anew. What a payload's decoder accepts must encode to the same bytes again. */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

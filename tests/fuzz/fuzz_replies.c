@@ -1,6 +1,5 @@
 /* Feeds arbitrary bytes to a start that finds them in the store as answers of requests with an id: what it takes, it
  * can write to the store again, and take from there once more, byte for byte. */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,5 @@
 /* Feeds arbitrary bytes to the decoder of request lines. What it accepts must be within the protocol's bounds, and
  * what it refuses must come with words. */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 

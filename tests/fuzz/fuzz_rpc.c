@@ -2,7 +2,6 @@
  * the first bytes of the input choose; and each message once more with its first byte alone, which has it scanned
  * where it might be read in one go, or by the parse template of an earlier one. All must tell the same events. Then
  * each event's body goes to every decoder there is, and what is accepted must be within the protocol's bounds. */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

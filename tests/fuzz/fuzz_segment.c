@@ -1,6 +1,5 @@
 /* Feeds arbitrary bytes to the reader of segments. What it gives is written anew, and must then come back the same: so
  * a counter stays what it is however often the log is folded. */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,6 @@
 /* Feeds a stream packets of arbitrary bytes, and such as belong to it but hold anything. It must give messages that lie
  * within their packet, and go on sending. The input: any number of packets, each behind a byte and its length, two
  * bytes: an odd byte has the packet's head made valid. */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

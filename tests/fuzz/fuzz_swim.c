@@ -2,7 +2,6 @@
  * the table keeps its bounds, the node takes itself for alive, and what it sends is within bounds, too.
  *
  * The input is a sequence of messages: whom from u8, milliseconds since the one before u8, length u16, body. */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

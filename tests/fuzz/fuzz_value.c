@@ -21,8 +21,8 @@ static void require(int holds)
 /* What is no whole value must be an error in every form; what is one may still be no map. */
 static void print_all(FILE *out, struct hr_span bytes)
 {
-    static enum hr_err (*const forms[])(FILE * out, struct hr_span value) = {hr_value_print_json, hr_value_print_flow,
-                                                                             hr_value_print_item, hr_value_print};
+    static enum hr_err (*const forms[])(FILE *out, struct hr_span value) = {hr_value_print_json, hr_value_print_flow,
+                                                                            hr_value_print_item, hr_value_print};
     struct hr_unpacker in = {bytes};
     struct hr_span value;
     enum hr_err whole = hr_unpack_skip(&in, &value);

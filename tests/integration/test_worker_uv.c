@@ -41,10 +41,7 @@
 #define MIB ((size_t)1 << 20)
 
 /* A span in a table. */
-#define ROW(literal)                   \
-    {                                  \
-        (literal), sizeof(literal) - 1 \
-    }
+#define ROW(literal) {(literal), sizeof(literal) - 1}
 
 /* --- the rig --- */
 

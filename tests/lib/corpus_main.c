@@ -15,7 +15,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 
-static _Noreturn void fail(const char *what, const char *where)
+[[noreturn]] static void fail(const char *what, const char *where)
 {
     (void)fprintf(stderr, "corpus: %s (%s)\n", what, where);
     exit(EXIT_FAILURE);

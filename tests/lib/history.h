@@ -7,7 +7,6 @@
 #ifndef HR_TESTS_LIB_HISTORY_H
 #define HR_TESTS_LIB_HISTORY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #ifndef HR_TESTS_LIB_LIMITER_FIXTURE_H
 #define HR_TESTS_LIB_LIMITER_FIXTURE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -17,9 +16,9 @@
 /* 2023-11-14 22:13:20 UTC, a whole multiple of 100 s. */
 #define FIXTURE_START_S INT64_C(1700000000)
 
-#define MS(n) ((n)*HR_NS_PER_MS)
-#define SECONDS(n) ((n)*HR_NS_PER_S)
-#define DAYS(n) SECONDS((n)*HR_S_PER_DAY)
+#define MS(n) ((n) * HR_NS_PER_MS)
+#define SECONDS(n) ((n) * HR_NS_PER_S)
+#define DAYS(n) SECONDS((n) * HR_S_PER_DAY)
 
 struct fixture_limit {
     const char *name;

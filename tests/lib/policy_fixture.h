@@ -19,8 +19,8 @@
 #include "node/config/limits/limits_yaml.h"
 #include "tests/lib/arrivals.h"
 
-#define SECONDS(n) ((n)*HR_NS_PER_S)
-#define MINUTES(n) SECONDS((n)*INT64_C(60))
+#define SECONDS(n) ((n) * HR_NS_PER_S)
+#define MINUTES(n) SECONDS((n) * INT64_C(60))
 #define DAY_MS (HR_S_PER_DAY * 1000)
 
 struct policy_set {

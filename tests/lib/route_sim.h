@@ -5,7 +5,6 @@
 #ifndef HR_TESTS_LIB_ROUTE_SIM_H
 #define HR_TESTS_LIB_ROUTE_SIM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/rng.h"

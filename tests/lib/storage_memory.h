@@ -8,7 +8,6 @@
 #ifndef HR_TESTS_LIB_STORAGE_MEMORY_H
 #define HR_TESTS_LIB_STORAGE_MEMORY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,7 @@ set -eu
 build=${1:?usage: tidy.sh BUILD CHECKS FILE} checks=$2 file=$3
 passed=${XDG_CACHE_HOME:-$HOME/.cache}/headroom/tidy
 
-headers=$(clang-14 -M -MT x -std=c11 -D_GNU_SOURCE -I. -I"$build/generated" -I/usr/share/include/llhttp \
+headers=$(clang-22 -M -MT x -std=c23 -D_GNU_SOURCE -I. -I"$build/generated" -I/usr/share/include/llhttp \
     -idirafter clients/c "$file")
 
 inputs() {
@@ -16,13 +16,13 @@ inputs() {
 }
 
 key=$({
-    clang-tidy-14 --version | grep version
+    clang-tidy-22 --version | grep version
     echo "$checks"
     inputs | xargs sha256sum
 } | sha256sum | cut -d ' ' -f 1)
 if [ ! -e "$passed/$key" ]; then
     # The extra argument drops clang's count of suppressed warnings.
-    clang-tidy-14 -p "$build" --quiet --extra-arg=-fno-caret-diagnostics --checks="$checks" "$file"
+    clang-tidy-22 -p "$build" --quiet --extra-arg=-fno-caret-diagnostics --checks="$checks" "$file"
     mkdir -p "$passed"
     : >"$passed/$key"
 fi

@@ -59,7 +59,7 @@ enum hr_err hr_sim_clients_init(struct hr_sim *sim)
         &(struct hr_reserved_config){sim->universe, sim->checker, sim->options->shape.regions, hr_sim_epoch(sim)});
     if (sim->answer == NULL || sim->policy == NULL || sim->reserved == NULL || sim->central == NULL ||
         sim->ids == NULL ||
-        hr_routes_init(&sim->routes, sim->options->shape, (const char(*)[HR_SIM_PLACE_BYTES_MAX])sim->names,
+        hr_routes_init(&sim->routes, sim->options->shape, (const char (*)[HR_SIM_PLACE_BYTES_MAX])sim->names,
                        sim->universe->shape_count) != HR_OK) {
         return HR_E_MEMORY;
     }

@@ -6,7 +6,6 @@
 #ifndef HR_CHAOS_SIM_PLAN_LOAD_H
 #define HR_CHAOS_SIM_PLAN_LOAD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"

@@ -4,8 +4,6 @@
 #ifndef HR_CHAOS_SIM_PLAN_NOTATION_H
 #define HR_CHAOS_SIM_PLAN_NOTATION_H
 
-#include <stdbool.h>
-
 #include "base/span.h"
 #include "base/units.h"
 

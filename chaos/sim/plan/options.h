@@ -2,7 +2,6 @@
 #ifndef HR_CHAOS_SIM_PLAN_OPTIONS_H
 #define HR_CHAOS_SIM_PLAN_OPTIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"

@@ -15,7 +15,6 @@
 #ifndef HR_CHAOS_SIM_PLAN_SCHEDULE_H
 #define HR_CHAOS_SIM_PLAN_SCHEDULE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -6,7 +6,6 @@
 #ifndef HR_CHAOS_SIM_STATE_NODE_H
 #define HR_CHAOS_SIM_STATE_NODE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -267,13 +267,13 @@ struct hr_sim_ledger {
         uint32_t count;
         uint64_t uncopied; /* the region's mark at the last look */
         bool was_lost;     /* ever: one was taken over without a copy */
-    } * transits;          /* of each region */
+    } *transits;           /* of each region */
     struct hr_sim_map {
         uint64_t cluster_id; /* the last one that the node had */
         uint32_t last_boot;  /* of its last run that the region may know of, as of that run's end */
         uint32_t last_epoch; /* the newest of the partitions that it held at that time */
         bool is_wiped;
-    } * maps;           /* of each node */
+    } *maps;            /* of each node */
     bool *was_asked;    /* of each shape */
     uint8_t *billed_in; /* of each counter: a bit for each region whose `usage` was judged */
     bool *is_audited;   /* of each counter */

@@ -1,5 +1,4 @@
 # The library `gateway_templates`: each template as an array, so that the command needs no installed file.
-set(embed "${PROJECT_SOURCE_DIR}/cmake/embed.cmake")
 file(GLOB templates CONFIGURE_DEPENDS *.in)
 
 add_library(gateway_templates STATIC)
@@ -8,9 +7,5 @@ foreach(path IN LISTS templates ITEMS "${PROJECT_SOURCE_DIR}/deploy/gateways/lua
   cmake_path(GET path FILENAME name)
   string(TOLOWER "hr_${name}" array)
   string(MAKE_C_IDENTIFIER "${array}" array)
-  add_custom_command(OUTPUT ${array}.c
-    COMMAND "${CMAKE_COMMAND}" -DNAME=${array} "-DFROM=${path}" -DTO=${array}.c -P "${embed}"
-    DEPENDS "${path}" "${embed}"
-    VERBATIM)
-  target_sources(gateway_templates PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/${array}.c")
+  headroom_embed(gateway_templates ${array} "${path}")
 endforeach()

@@ -5,7 +5,6 @@
 #ifndef HR_NODE_ADMIN_DASHBOARD_DASHBOARD_H
 #define HR_NODE_ADMIN_DASHBOARD_DASHBOARD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/hash.h"

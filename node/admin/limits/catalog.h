@@ -10,7 +10,6 @@
 #ifndef HR_NODE_ADMIN_LIMITS_CATALOG_H
 #define HR_NODE_ADMIN_LIMITS_CATALOG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

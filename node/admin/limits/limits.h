@@ -5,8 +5,6 @@
 #ifndef HR_NODE_ADMIN_LIMITS_LIMITS_H
 #define HR_NODE_ADMIN_LIMITS_LIMITS_H
 
-#include <stdbool.h>
-
 #include "gossip/swim/member.h"
 #include "limiter/policy/limit.h"
 #include "limiter/policy/limit_set.h"

@@ -6,7 +6,7 @@
 #define RECEIVED_MAX 240       /* changes applied at once; records of the largest size fit one batch of the store */
 #define RECORD_EXTRA_BYTES 256 /* in a batch, besides the JSON: the key, the headers and the name */
 
-_Static_assert(RECEIVED_MAX *(HR_LIMIT_JSON_BYTES_MAX + RECORD_EXTRA_BYTES) <= HR_STORE_QUEUE_BYTES, "they fit");
+static_assert(RECEIVED_MAX * (HR_LIMIT_JSON_BYTES_MAX + RECORD_EXTRA_BYTES) <= HR_STORE_QUEUE_BYTES, "they fit");
 
 /* --- the store --- */
 

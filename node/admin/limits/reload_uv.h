@@ -7,7 +7,6 @@
 #ifndef HR_NODE_ADMIN_LIMITS_RELOAD_UV_H
 #define HR_NODE_ADMIN_LIMITS_RELOAD_UV_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 #include "node/admin/control.h"

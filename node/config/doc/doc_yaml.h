@@ -10,7 +10,6 @@
 #ifndef HR_NODE_CONFIG_DOC_DOC_YAML_H
 #define HR_NODE_CONFIG_DOC_DOC_YAML_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #ifndef HR_NODE_CONFIG_LIMITS_LIMITS_H
 #define HR_NODE_CONFIG_LIMITS_LIMITS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

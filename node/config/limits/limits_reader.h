@@ -5,7 +5,6 @@
 #ifndef HR_NODE_CONFIG_LIMITS_LIMITS_READER_H
 #define HR_NODE_CONFIG_LIMITS_LIMITS_READER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

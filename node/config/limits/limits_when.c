@@ -40,7 +40,7 @@ void hr_limits_describe_host_bits(struct hr_span text, struct hr_problem *ret_pr
     unsigned bits = (unsigned)strtoul(slash + 1, NULL, 10);
     (void)inet_pton(family, copy, address); /* it was one a moment ago */
     for (unsigned bit = bits; bit < (family == AF_INET ? 32U : 128U); bit++) {
-        address[bit / 8] &= (uint8_t) ~(0x80U >> bit % 8);
+        address[bit / 8] &= (uint8_t)~(0x80U >> bit % 8);
     }
     (void)inet_ntop(family, address, network, sizeof(network));
     hr_problem_what(ret_problem, "\"%s/%u\" has host bits set; the network is %s/%u", copy, bits, network, bits);

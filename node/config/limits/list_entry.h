@@ -5,8 +5,6 @@
 #ifndef HR_NODE_CONFIG_LIMITS_LIST_ENTRY_H
 #define HR_NODE_CONFIG_LIMITS_LIST_ENTRY_H
 
-#include <stdbool.h>
-
 #include "base/span.h"
 #include "limiter/policy/list.h"
 #include "node/text/problem.h"

@@ -5,7 +5,6 @@
 #ifndef HR_NODE_CONFIG_NODE_CONFIG_VALUES_H
 #define HR_NODE_CONFIG_NODE_CONFIG_VALUES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 #ifndef HR_NODE_CONFIG_NODE_CONFIG_YAML_H
 #define HR_NODE_CONFIG_NODE_CONFIG_YAML_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -5,7 +5,6 @@
 #ifndef HR_NODE_CONFIG_NODE_NODE_H
 #define HR_NODE_CONFIG_NODE_NODE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "limiter/policy/limit.h"

@@ -6,7 +6,6 @@
 #ifndef HR_NODE_CONFIG_NODE_TOKENS_SODIUM_H
 #define HR_NODE_CONFIG_NODE_TOKENS_SODIUM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -4,7 +4,6 @@
 #ifndef HR_NODE_CONFIG_WATCH_WATCH_H
 #define HR_NODE_CONFIG_WATCH_WATCH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"

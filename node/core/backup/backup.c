@@ -1,6 +1,5 @@
 #include "limiter/persist/backup.h"
 
-#include <stdalign.h>
 #include <string.h>
 
 #include "base/defect.h"

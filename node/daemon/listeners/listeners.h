@@ -4,8 +4,6 @@
 #ifndef HR_NODE_DAEMON_LISTENERS_LISTENERS_H
 #define HR_NODE_DAEMON_LISTENERS_LISTENERS_H
 
-#include <stdbool.h>
-
 #include "node/net/doors.h"
 
 /* --- door_files.c ---

@@ -8,8 +8,6 @@
 #ifndef HR_NODE_DAEMON_START_SECRET_H
 #define HR_NODE_DAEMON_START_SECRET_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/span.h"

@@ -5,7 +5,6 @@
 #ifndef HR_NODE_DAEMON_START_START_H
 #define HR_NODE_DAEMON_START_START_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -2,7 +2,6 @@
 #ifndef HR_NODE_DAEMON_START_TEMP_FOLDER_H
 #define HR_NODE_DAEMON_START_TEMP_FOLDER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Creates headroom-PURPOSE-xxxxxx and writes its path. False: errno says why not. */

@@ -5,7 +5,6 @@
 #ifndef HR_NODE_DAEMON_STORE_STORE_H
 #define HR_NODE_DAEMON_STORE_STORE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #ifndef HR_NODE_DOOR_COMMON_COMMON_H
 #define HR_NODE_DOOR_COMMON_COMMON_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

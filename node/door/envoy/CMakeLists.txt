@@ -22,15 +22,14 @@ add_custom_command(OUTPUT ${code}
   VERBATIM)
 
 list(TRANSFORM served APPEND .proto)
-add_custom_command(OUTPUT "${generated}/schema_set.c"
+add_custom_command(OUTPUT "${generated}/schema_set.bin"
   COMMAND "${PROTOC_C}" --proto_path=. "--descriptor_set_out=${generated}/schema_set.bin" ${served}
-  COMMAND "${CMAKE_COMMAND}" -DNAME=hr_grpc_schema "-DFROM=${generated}/schema_set.bin" "-DTO=${generated}/schema_set.c"
-          -P "${PROJECT_SOURCE_DIR}/cmake/embed.cmake"
   WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}/proto"
-  DEPENDS ${originals} "${PROJECT_SOURCE_DIR}/cmake/embed.cmake"
+  DEPENDS ${originals}
   VERBATIM)
 
-add_library(envoy_proto STATIC ${code} "${generated}/schema_set.c")
+add_library(envoy_proto STATIC ${code})
+headroom_embed(envoy_proto hr_grpc_schema "${generated}/schema_set.bin")
 set_target_properties(envoy_proto PROPERTIES EXPORT_COMPILE_COMMANDS OFF)
 target_include_directories(envoy_proto SYSTEM PUBLIC "${generated}")
 target_link_libraries(envoy_proto PUBLIC protobuf-c)

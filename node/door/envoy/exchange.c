@@ -50,10 +50,10 @@ struct hr_envoy_exchange {
 /* The exchange is at the start of the block. */
 static void lay_out(struct hr_bump *bump, uint32_t count, size_t name_bytes)
 {
-    struct hr_envoy_exchange *exchange = hr_bump_take(bump, 1, sizeof(*exchange), _Alignof(struct hr_envoy_exchange));
-    struct hr_envoy_status *statuses = hr_bump_take(bump, count, sizeof(*statuses), _Alignof(struct hr_envoy_status));
+    struct hr_envoy_exchange *exchange = hr_bump_take(bump, 1, sizeof(*exchange), alignof(struct hr_envoy_exchange));
+    struct hr_envoy_status *statuses = hr_bump_take(bump, count, sizeof(*statuses), alignof(struct hr_envoy_status));
     uint32_t item_count = hr_max(count, (uint32_t)NATIVE_CALLS);
-    struct item *items = hr_bump_take(bump, item_count, sizeof(*items), _Alignof(struct item));
+    struct item *items = hr_bump_take(bump, item_count, sizeof(*items), alignof(struct item));
     char *names = hr_bump_take(bump, name_bytes, 1, 1);
     if (exchange != NULL) {
         *exchange = (struct hr_envoy_exchange){

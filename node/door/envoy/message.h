@@ -4,7 +4,6 @@
 #ifndef HR_NODE_DOOR_ENVOY_MESSAGE_H
 #define HR_NODE_DOOR_ENVOY_MESSAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

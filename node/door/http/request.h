@@ -2,7 +2,6 @@
 #ifndef HR_NODE_DOOR_HTTP_REQUEST_H
 #define HR_NODE_DOOR_HTTP_REQUEST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

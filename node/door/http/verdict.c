@@ -10,10 +10,10 @@
 /* nginx takes a response whose head is over 4 KiB for an outage, and may then let the request pass. */
 #define POLICY_BYTES_MAX (2 * HR_LIMIT_NAME_BYTES_MAX + 96) /* a limit's two items */
 #define OTHER_HEADERS_BYTES_MAX 320                         /* X-RateLimit-*, Retry-After, and the names of the rest */
-_Static_assert(HR_HTTP_STATUS_BYTES_MAX + HR_HTTP_POLICIES_MAX * POLICY_BYTES_MAX + HR_HTTP_CORS_HEADERS_BYTES_MAX +
-                       HR_API_REFUSAL_TYPE_BYTES_MAX + HR_API_REFUSAL_BODY_BYTES_MAX + OTHER_HEADERS_BYTES_MAX <=
-                   4096,
-               "the head of a denial fits nginx's buffer");
+static_assert(HR_HTTP_STATUS_BYTES_MAX + HR_HTTP_POLICIES_MAX * POLICY_BYTES_MAX + HR_HTTP_CORS_HEADERS_BYTES_MAX +
+                      HR_API_REFUSAL_TYPE_BYTES_MAX + HR_API_REFUSAL_BODY_BYTES_MAX + OTHER_HEADERS_BYTES_MAX <=
+                  4096,
+              "the head of a denial fits nginx's buffer");
 
 struct policies {
     uint32_t count;

@@ -5,7 +5,6 @@
 #ifndef HR_NODE_DOOR_RESP_RESP_H
 #define HR_NODE_DOOR_RESP_RESP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

@@ -1,5 +1,4 @@
 # The library `web_files`: each file of the dashboard as an array, and the table of them that files.h declares.
-set(embed "${PROJECT_SOURCE_DIR}/cmake/embed.cmake")
 set(type.html "text/html; charset=utf-8")
 set(type.css "text/css; charset=utf-8")
 set(type.js "text/javascript; charset=utf-8")
@@ -14,12 +13,7 @@ set(rows "")
 foreach(name IN LISTS names)
   string(MAKE_C_IDENTIFIER "hr_web_${name}" array)
   cmake_path(GET name EXTENSION extension)
-  add_custom_command(OUTPUT ${array}.c
-    COMMAND "${CMAKE_COMMAND}" -DNAME=${array} "-DFROM=${CMAKE_CURRENT_SOURCE_DIR}/${name}"
-            -DTO=${array}.c -P "${embed}"
-    DEPENDS ${name} "${embed}"
-    VERBATIM)
-  target_sources(web_files PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/${array}.c")
+  headroom_embed(web_files ${array} ${name})
   string(APPEND declarations "extern const unsigned char ${array}[];\nextern const size_t ${array}_bytes;\n")
   string(APPEND rows "    {\"${name}\", \"${type${extension}}\", ${array}, &${array}_bytes},\n")
 endforeach()

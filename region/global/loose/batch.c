@@ -97,7 +97,7 @@ static void dispatch(struct hr_loose_batch *batch, const struct turn *turn, hr_n
     struct hr_usage_export *export = &batch->exports[batch->count];
     for (uint32_t region = 0; region < batch->peers->config.count; region++) {
         if ((export->regions >> region & 1) != 0 && !admit(batch, export, region, turn, now)) {
-            export->regions &= (uint8_t) ~(1U << region);
+            export->regions &= (uint8_t)~(1U << region);
         }
     }
     batch->count += export->regions != 0;

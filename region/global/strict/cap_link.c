@@ -90,7 +90,7 @@ static void note_number(struct hr_cap_link *link, uint32_t number)
     if (number > link->in_number) {
         uint32_t ahead = number - link->in_number;
         link->in_bits = ahead > HEARD_BITS || link->in_number == 0 ? 0
-                        : ahead == HEARD_BITS                      ? UINT64_C(1) << (HEARD_BITS - 1)
+                        : ahead == HEARD_BITS ? UINT64_C(1) << (HEARD_BITS - 1)
                                               : link->in_bits << ahead | UINT64_C(1) << (ahead - 1);
         link->in_number = number;
     } else if (number < link->in_number && link->in_number - number <= HEARD_BITS) {

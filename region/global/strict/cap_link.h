@@ -15,7 +15,6 @@
 #ifndef HR_REGION_GLOBAL_STRICT_CAP_LINK_H
 #define HR_REGION_GLOBAL_STRICT_CAP_LINK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"

@@ -12,7 +12,6 @@
 #ifndef HR_REGION_GLOBAL_STRICT_CAP_WIRE_H
 #define HR_REGION_GLOBAL_STRICT_CAP_WIRE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

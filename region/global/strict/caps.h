@@ -18,7 +18,6 @@
 #ifndef HR_REGION_GLOBAL_STRICT_CAPS_H
 #define HR_REGION_GLOBAL_STRICT_CAPS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

@@ -21,7 +21,6 @@
 #ifndef HR_REGION_GLOBAL_STRICT_LEND_H
 #define HR_REGION_GLOBAL_STRICT_LEND_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"

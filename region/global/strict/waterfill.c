@@ -1,7 +1,5 @@
 #include "region/global/strict/waterfill.h"
 
-#include <stdbool.h>
-
 uint64_t hr_isqrt(uint64_t n)
 {
     uint64_t root = 0;

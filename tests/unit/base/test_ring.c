@@ -19,7 +19,7 @@
 
 struct rig {
     struct hr_ring ring;
-    _Alignas(8) uint8_t memory[ROOM_LARGE];
+    alignas(8) uint8_t memory[ROOM_LARGE];
 };
 
 static struct hr_span text(const char *at)

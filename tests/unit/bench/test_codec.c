@@ -14,10 +14,7 @@
 #define ANSWERS_MAX 4
 
 /* A span in a table. */
-#define ROW(literal)                   \
-    {                                  \
-        (literal), sizeof(literal) - 1 \
-    }
+#define ROW(literal) {(literal), sizeof(literal) - 1}
 
 #define RPC_REQUEST            \
     "\x94\x00\xce\0\0\0\0\xa5" \

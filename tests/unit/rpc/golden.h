@@ -13,7 +13,7 @@
 
 #define GOLDEN_BYTES_MAX 4096
 
-static inline _Noreturn void golden_fail(const char *what, const char *name)
+[[noreturn]] static inline void golden_fail(const char *what, const char *name)
 {
     (void)fprintf(stderr, "%s: %s\n", name, what);
     abort();

@@ -3,7 +3,6 @@
 #ifndef HR_TESTS_UNIT_STORAGE_SUITE_H
 #define HR_TESTS_UNIT_STORAGE_SUITE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "storage/storage.h"

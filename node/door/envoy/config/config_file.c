@@ -371,7 +371,7 @@ static bool read_options(const struct reader *r, const struct fields *fields, st
 }
 
 /* Each level of descriptors is two levels of the doc, whose depth therefore bounds the tree's. */
-_Static_assert(1 + 2 * (HR_ENVOY_DEPTH_MAX + 1) > HR_DOC_DEEP_MAX, "a doc may hold a tree that is too deep");
+static_assert(1 + 2 * (HR_ENVOY_DEPTH_MAX + 1) > HR_DOC_DEEP_MAX, "a doc may hold a tree that is too deep");
 
 static bool read_descriptors(const struct reader *r, hr_doc_node list, struct hr_envoy_node *parent)
 {

@@ -8,7 +8,7 @@
 
 struct hr_arena_block {
     struct hr_arena_block *next;
-    _Alignas(max_align_t) char bytes[];
+    alignas(max_align_t) char bytes[];
 };
 
 void hr_arena_init(struct hr_arena *arena)
@@ -48,7 +48,7 @@ static bool add_block(struct hr_arena *arena, size_t bytes)
 
 void *hr_arena_take(struct hr_arena *arena, size_t bytes)
 {
-    const size_t align = _Alignof(max_align_t);
+    const size_t align = alignof(max_align_t);
     if (bytes > HR_ARENA_HEAP_BYTES_MAX) {
         return NULL;
     }

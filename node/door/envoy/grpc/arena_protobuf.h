@@ -14,7 +14,7 @@ struct hr_arena {
     char *free_at;
     size_t free_bytes, heap_bytes;
     struct hr_arena_block *blocks;
-    _Alignas(max_align_t) char first[8192];
+    alignas(max_align_t) char first[8192];
 };
 
 void hr_arena_init(struct hr_arena *arena);

@@ -18,8 +18,9 @@
 /* The diagram is in cap_epoch.h. */
 static const bool TRANSITIONS[HR_CAP_PHASES][HR_CAP_PHASES] = {
     [HR_CAP_PHASE_UNLOADED] = {[HR_CAP_PHASE_STARTING] = true},
-    [HR_CAP_PHASE_STARTING] =
-        {[HR_CAP_PHASE_STORING] = true, [HR_CAP_PHASE_ADOPTED] = true, [HR_CAP_PHASE_LOWERING] = true},
+    [HR_CAP_PHASE_STARTING] = {[HR_CAP_PHASE_STORING] = true,
+                               [HR_CAP_PHASE_ADOPTED] = true,
+                               [HR_CAP_PHASE_LOWERING] = true},
     [HR_CAP_PHASE_ADOPTED] = {[HR_CAP_PHASE_STORING] = true},
     [HR_CAP_PHASE_STORING] = {[HR_CAP_PHASE_ADOPTED] = true, [HR_CAP_PHASE_LOWERING] = true},
     [HR_CAP_PHASE_LOWERING] = {[HR_CAP_PHASE_ADOPTED] = true, [HR_CAP_PHASE_STORING] = true},

@@ -20,7 +20,6 @@
 #ifndef HR_REGION_GLOBAL_STRICT_KEEPER_CAP_KEEPER_H
 #define HR_REGION_GLOBAL_STRICT_KEEPER_CAP_KEEPER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

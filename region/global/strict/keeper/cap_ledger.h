@@ -9,7 +9,6 @@
 #ifndef HR_REGION_GLOBAL_STRICT_KEEPER_CAP_LEDGER_H
 #define HR_REGION_GLOBAL_STRICT_KEEPER_CAP_LEDGER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bump.h"

@@ -5,7 +5,6 @@
 #ifndef HR_REGION_GLOBAL_STRICT_KEEPER_CAP_RULES_H
 #define HR_REGION_GLOBAL_STRICT_KEEPER_CAP_RULES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -27,7 +27,7 @@
 
 /* The marks have the bits of the lost regions and, from this bit on, of the begun ones, which older nodes ignore. */
 #define BEGUN_SHIFT 16U
-_Static_assert(HR_REGIONS_MAX <= BEGUN_SHIFT, "both sets of regions fit in one word");
+static_assert(HR_REGIONS_MAX <= BEGUN_SHIFT, "both sets of regions fit in one word");
 
 /* Room for an entry's two records, and for the marks and the uptime at the end of the batch. */
 #define ENTRY_ROOM_BYTES (2 * HR_CAP_SNAPSHOT_BYTES_MAX + 37 * HR_PARTITIONS + 2048)

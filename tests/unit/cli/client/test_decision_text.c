@@ -10,10 +10,7 @@
 
 #include "cli/client/client.h"
 
-#define TEXT(literal)                  \
-    {                                  \
-        (literal), sizeof(literal) - 1 \
-    }
+#define TEXT(literal) {(literal), sizeof(literal) - 1}
 
 static const struct hr_response_decision allowed = {
     .allowed = true,

@@ -23,7 +23,7 @@ static struct node {
     struct hr_members members;
     struct hr_outbox outbox;
     struct hr_detours *detours;
-    _Alignas(8) uint8_t memory[NODE_BYTES];
+    alignas(8) uint8_t memory[NODE_BYTES];
 } nodes[NODES_MAX];
 static uint32_t count;
 static hr_ns now;

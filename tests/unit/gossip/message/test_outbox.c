@@ -13,7 +13,7 @@
 #include "gossip/message/outbox.h"
 #include "gossip/swim/member.h"
 
-static uint8_t memory[4096] __attribute__((aligned(8)));
+static alignas(8) uint8_t memory[4096];
 
 static struct hr_outbox outbox_of(size_t bytes)
 {
@@ -132,7 +132,7 @@ static void a_full_ring_can_be_emptied_and_filled_again(void **state)
 static void a_message_too_long_is_never_taken(void **state)
 {
     (void)state;
-    static uint8_t large[2 * HR_PEER_MESSAGE_BYTES_MAX] __attribute__((aligned(8)));
+    static alignas(8) uint8_t large[2 * HR_PEER_MESSAGE_BYTES_MAX];
     static char body[HR_PEER_MESSAGE_BYTES_MAX + 1];
     struct hr_outbox outbox;
     struct hr_bump bump = {large, 0};

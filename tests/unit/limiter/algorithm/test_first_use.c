@@ -60,10 +60,10 @@ static void load(struct fixture *fixture, struct fixture_limit limit)
     fixture_load(fixture, &limit, 1);
 }
 
-#define assert_window(fixture, used, left_s)                                        \
-    do {                                                                            \
-        assert_int_equal(1000 - fixture_remaining(fixture, ANN, "l"), used);        \
-        assert_int_equal(fixture_row(fixture, "l")->reset_after_ms, (left_s)*1000); \
+#define assert_window(fixture, used, left_s)                                          \
+    do {                                                                              \
+        assert_int_equal(1000 - fixture_remaining(fixture, ANN, "l"), used);          \
+        assert_int_equal(fixture_row(fixture, "l")->reset_after_ms, (left_s) * 1000); \
     } while (0)
 
 static enum hr_err adjust(enum hr_adjust_kind kind, uint64_t cost, uint64_t age_ms)

@@ -17,7 +17,7 @@
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define HOUR_S 3600
 #define INSTANT_S_MAX INT64_C(9000000000)
-#define MONTH(year, month) ((year)*INT64_C(12) + (month)-1)
+#define MONTH(year, month) ((year) * INT64_C(12) + (month) - 1)
 
 static struct hr_zone zone;
 

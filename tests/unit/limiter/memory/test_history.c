@@ -16,7 +16,7 @@
 #define ANN "user=ann"
 #define IDLE "user=idle"
 #define TO_MIDNIGHT SECONDS(6400) /* from FIXTURE_START_S */
-#define HOURS(n) SECONDS((n)*3600)
+#define HOURS(n) SECONDS((n) * 3600)
 #define ABSENT (-1)
 
 static struct fixture node, other;

@@ -645,7 +645,7 @@ static void a_late_charge_waits_for_a_period_that_its_sender_has_entered(void **
 
 static void end_period_with_a_block(bool is_renewed)
 {
-    static uint64_t memory[1024] __attribute__((aligned(64)));
+    static alignas(64) uint64_t memory[1024];
     static struct hr_outstanding_pool pool;
     struct hr_bump bump = {.at = (void *)memory};
     struct hr_outstanding_view view;

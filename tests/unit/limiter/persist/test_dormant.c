@@ -19,7 +19,7 @@
 
 #define ANN "user=ann org=ann"
 #define COUNTERS 200
-#define HOURS(n) SECONDS((n)*INT64_C(3600))
+#define HOURS(n) SECONDS((n) * INT64_C(3600))
 
 static const struct hr_range everything = {0, UINT64_MAX};
 
@@ -153,7 +153,8 @@ static void each_identity_keeps_its_own_count(void **state)
 {
     (void)state;
     const struct fixture_limit limits[] = {
-        limit_of("l", "user", quota(1000, HR_MONTH, NULL)), limit_of("l", "org", quota(1000, HR_MONTH, NULL)),
+        limit_of("l", "user", quota(1000, HR_MONTH, NULL)),
+        limit_of("l", "org", quota(1000, HR_MONTH, NULL)),
         limit_of("l", "user", window(HR_SLIDING_LOG, 1000, DAYS(1))),
         limit_of("l", "user", bucket(HR_TOKEN_BUCKET, 1000, MS(1), 1000)), /* it refills, and leaves tombstones */
     };

@@ -7,7 +7,7 @@
 
 #include "node/admin/store_watch_uv.h"
 
-#define MS(n) ((n)*HR_NS_PER_MS)
+#define MS(n) ((n) * HR_NS_PER_MS)
 #define FLUSH_NS MS(100)
 
 static void commit(struct hr_store_watch *watch, enum hr_err err)

@@ -5,7 +5,7 @@
 #include "gossip/message/generation.h"
 #include "tests/lib/cluster.h"
 
-#define MS(n) ((n)*HR_NS_PER_MS)
+#define MS(n) ((n) * HR_NS_PER_MS)
 #define START_NS (INT64_C(1700000100) * HR_NS_PER_S) /* well within an hour of Unix time */
 #ifndef REGIONS
 #define REGIONS 3

@@ -191,7 +191,7 @@ static void a_floor_is_these_bytes_and_no_others(void **state)
 static struct hr_cap_ledger *new_ledger(uint32_t counters_max)
 {
     static struct hr_cap_ledger ledger;
-    static _Alignas(64) unsigned char memory[512 << 10];
+    static alignas(64) unsigned char memory[512 << 10];
     struct hr_bump bump = {.at = memset(memory, 0, sizeof(memory))};
     memset(&ledger, 0, sizeof(ledger));
     hr_cap_ledger_init(&ledger, (struct hr_cap_ledger_sizes){counters_max, 2}, &bump);

@@ -438,7 +438,7 @@ static void a_loan_that_a_lost_region_has_reported_as_spent_counts_once(void **s
 struct other_set {
     struct hr_limit limits[2];
     struct hr_limit_set set;
-    _Alignas(64) char memory[1U << 16];
+    alignas(64) char memory[1U << 16];
 };
 
 static const struct hr_limit_set *with_limit(const struct world *world, int which, uint64_t total,

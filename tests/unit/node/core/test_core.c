@@ -7,7 +7,7 @@
 #include "storage/format/segment.h"
 #include "tests/lib/cluster.h"
 
-#define MS(n) ((n)*HR_NS_PER_MS)
+#define MS(n) ((n) * HR_NS_PER_MS)
 #define REQUESTS_MAX 8192
 
 static void configure(struct cluster *cluster, uint32_t index, struct hr_core_config *config)
@@ -893,7 +893,7 @@ static void a_store_of_an_old_release_is_outdated_once_a_later_run_is_known(void
 
 /* --- wall clocks --- */
 
-#define DAYS(n) ((n)*HR_S_PER_DAY * HR_NS_PER_S)
+#define DAYS(n) ((n) * HR_S_PER_DAY * HR_NS_PER_S)
 #define USERS 60U
 
 /* One request of each user, and what the latest reset among their answers is. Every one must be allowed. */

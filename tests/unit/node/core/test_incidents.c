@@ -5,7 +5,7 @@
 #include "tests/lib/cluster.h"
 #include "tests/lib/hex_bytes.h"
 
-#define SECONDS(n) ((n)*HR_NS_PER_S)
+#define SECONDS(n) ((n) * HR_NS_PER_S)
 #define MIDNIGHT_S INT64_C(1700006400)
 #define QUOTA 100
 

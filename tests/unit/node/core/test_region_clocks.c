@@ -2,8 +2,8 @@
 #include "node/core/core_state.h"
 #include "tests/unit/node/core/cap_cluster.h"
 
-#define SECONDS(n) ((n)*HR_NS_PER_S)
-#define DAYS(n) SECONDS((n)*HR_S_PER_DAY)
+#define SECONDS(n) ((n) * HR_NS_PER_S)
+#define DAYS(n) SECONDS((n) * HR_S_PER_DAY)
 
 enum { AP, EU, US };
 

@@ -5,7 +5,7 @@
 #include "tests/lib/check_many.h"
 #include "tests/lib/cluster.h"
 
-#define MS(n) ((n)*HR_NS_PER_MS)
+#define MS(n) ((n) * HR_NS_PER_MS)
 #define CORES_MAX 4
 #define LIMITS_MAX 3
 #define RING_BYTES (256U << 10)
@@ -32,7 +32,7 @@ static struct cluster *open_small_worker_pool(uint64_t seed, uint32_t count, uin
     pool->config.calls_max = calls_max;
     pool->are_workers = pool->store_fails = true;
     pool->store_ns = MS(3);
-    pool->user = aligned_alloc(_Alignof(struct hr_ring), sizeof(struct hr_ring) * count * count);
+    pool->user = aligned_alloc(alignof(struct hr_ring), sizeof(struct hr_ring) * count * count);
     assert_non_null(pool->user);
     for (uint32_t i = 0; i < count; i++) {
         pool->config.rng_seed = (uint64_t)(i + 1) << 40;

@@ -12,10 +12,7 @@
 #include "node/metrics/metrics_text.h"
 
 #define TEXT_BYTES_MAX 32768
-#define TEXT(literal)                  \
-    {                                  \
-        (literal), sizeof(literal) - 1 \
-    } /* a constant, which HR_SPAN is not everywhere */
+#define TEXT(literal) {(literal), sizeof(literal) - 1} /* a constant, which HR_SPAN is not everywhere */
 
 static struct hr_histogram decisions, commits;
 

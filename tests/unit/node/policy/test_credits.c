@@ -11,7 +11,7 @@
 #define LIMIT(keys) "limits:\n- {name: a, key: org, " keys "}\n"
 #define CREDITS "quota: 0/lifetime, amount: {from: n}"
 #define LOOSE ", scope: global, cap: loose"
-#define DAYS(n) SECONDS((n)*HR_S_PER_DAY)
+#define DAYS(n) SECONDS((n) * HR_S_PER_DAY)
 
 static struct policy_node node, regions[2];
 

@@ -9,7 +9,7 @@
 
 #include "node/shard/replies.h"
 
-#define S(n) ((n)*HR_NS_PER_S)
+#define S(n) ((n) * HR_NS_PER_S)
 #define COUNT_MAX 16
 
 struct kept {

@@ -24,7 +24,7 @@
 #include "tests/lib/storage_memory.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define MS(n) ((n)*HR_NS_PER_MS)
+#define MS(n) ((n) * HR_NS_PER_MS)
 #define START_NS (INT64_C(1700000000) * HR_NS_PER_S)
 #define FLUSH_NS MS(100)
 #define WAITING_MAX 16

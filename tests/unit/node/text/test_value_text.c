@@ -13,10 +13,7 @@
 
 typedef enum hr_err (*print_function)(FILE *out, struct hr_span value);
 
-#define BYTES(literal)                 \
-    {                                  \
-        (literal), sizeof(literal) - 1 \
-    }
+#define BYTES(literal) {(literal), sizeof(literal) - 1}
 
 /* {"name": "a-b", "n": [1, -1, 0.5, nil, true], "when": {"route": "p.*", "x": "no"}, "wait_ms": 61000} */
 #define SAMPLE         \

@@ -11,7 +11,7 @@
 #include "region/ownership/clocks.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define HOURS(n) ((n)*3600 * HR_NS_PER_S)
+#define HOURS(n) ((n) * 3600 * HR_NS_PER_S)
 
 static struct hr_clock_readings readings_of(const int64_t *hours, uint32_t known, uint32_t all)
 {

@@ -9,7 +9,7 @@
 #include "gossip/message/protocol_level.h"
 #include "region/ownership/remote_clocks.h"
 
-#define SECONDS(n) ((n)*HR_NS_PER_S)
+#define SECONDS(n) ((n) * HR_NS_PER_S)
 #define NOW SECONDS(1000)
 #define AHEAD SECONDS(1700000000) /* true time, as an offset from the steady clock */
 #define MEMBERS 5

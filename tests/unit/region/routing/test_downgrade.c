@@ -7,10 +7,7 @@
 #include "gossip/message/protocol_level.h"
 #include "region/routing/downgrade.h"
 
-#define BYTES(literal)                 \
-    {                                  \
-        (literal), sizeof(literal) - 1 \
-    }
+#define BYTES(literal) {(literal), sizeof(literal) - 1}
 
 #define P(name) HR_PARAM_BIT(HR_PARAM_##name)
 

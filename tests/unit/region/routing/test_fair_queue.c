@@ -12,7 +12,7 @@
 #define ENTRIES 2048U
 
 static struct hr_fair_queue queue;
-static _Alignas(64) uint8_t memory[256U << 10];
+static alignas(64) uint8_t memory[256U << 10];
 
 static int open_queue(void **state)
 {

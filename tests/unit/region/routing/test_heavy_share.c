@@ -6,7 +6,7 @@
 
 #include "region/routing/heavy_share.h"
 
-#define MS(count) ((hr_ns)(count)*HR_NS_PER_MS)
+#define MS(count) ((hr_ns)(count) * HR_NS_PER_MS)
 #define LONG_NS MS(25)
 
 struct worker {

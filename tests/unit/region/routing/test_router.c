@@ -14,7 +14,7 @@
 #include "tests/lib/route_sim.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define MS(n) ((n)*HR_NS_PER_MS)
+#define MS(n) ((n) * HR_NS_PER_MS)
 #define LIMITS 12U
 #define VALUES 2U
 #define ATTRIBUTES_BYTES 256U
@@ -661,7 +661,7 @@ static void a_peek_over_several_owners_takes_nothing(void **state)
     sim_run(sim, MS(100));
     assert_true(sim_request(sim, taken)->decision.allowed);
     assert_true(sim_request(sim, fits)->decision.allowed);
-    assert_false(sim_request(sim, not )->decision.allowed);
+    assert_false(sim_request(sim, not)->decision.allowed);
     for (uint32_t i = 0; i < LIMITS; i++) {
         assert_int_equal(used(sim, i, 0, 5), 3);
         assert_int_equal(sim_request(sim, taken)->rows[i].remaining, 2); /* after */

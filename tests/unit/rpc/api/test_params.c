@@ -28,10 +28,7 @@ static bool decode(enum hr_method method, struct hr_span map, struct hr_params *
     return hr_params_decode(method, map, ret_params, ret_fault);
 }
 
-#define REFUSED(method, bytes, words)                             \
-    {                                                             \
-        HR_METHOD_##method, {(bytes), sizeof(bytes) - 1}, (words) \
-    }
+#define REFUSED(method, bytes, words) {HR_METHOD_##method, {(bytes), sizeof(bytes) - 1}, (words)}
 
 static const struct {
     enum hr_method method;

@@ -18,10 +18,7 @@
 
 static const struct hr_session_limits limits = {HR_FRAME_BYTES_MAX, 4};
 
-#define ROW(bytes, kind, msgid, words)                                    \
-    {                                                                     \
-        {(bytes), sizeof(bytes) - 1}, HR_SESSION_##kind, (msgid), (words) \
-    }
+#define ROW(bytes, kind, msgid, words) {{(bytes), sizeof(bytes) - 1}, HR_SESSION_##kind, (msgid), (words)}
 
 static const struct {
     struct hr_span bytes;

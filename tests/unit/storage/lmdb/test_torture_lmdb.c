@@ -54,7 +54,7 @@ static bool fault_stays;     /* every later call at the site fails as well */
 static struct fault_shared { /* with the child that checks the file */
     atomic_int calls_left;
     atomic_int count; /* how often it struck */
-} * fault;
+} *fault;
 
 static void arm(enum site site, int call, int code, bool stays)
 {

@@ -4,7 +4,7 @@
 #include "node/core/core_state.h"
 #include "tests/unit/node/core/route_cluster.h"
 
-#define SECONDS(n) ((n)*HR_NS_PER_S)
+#define SECONDS(n) ((n) * HR_NS_PER_S)
 
 static struct cluster cluster;
 

@@ -397,7 +397,7 @@ static void a_reset_clears_usage_that_was_not_reported(void **state)
 
 struct block {
     struct hr_outstanding_pool pool;
-    _Alignas(64) uint8_t memory[4096];
+    alignas(64) uint8_t memory[4096];
     struct hr_outstanding *record;
     struct hr_unspent unspent;
 };
