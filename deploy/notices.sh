@@ -1,7 +1,8 @@
 #!/bin/sh
 # notices.sh BUILD [FOLDER...]: prints the copyright and licence texts of the third-party files that the programs in
 # BUILD were compiled or linked from, and of the files in each FOLDER, which are shipped beside them. The texts are
-# those of this machine's Debian packages. For files of no package, HEADROOM_OTHER_NOTICES must name a file to append.
+# those of this machine's Debian packages. For files that belong neither to a package nor to GCC,
+# HEADROOM_OTHER_NOTICES must name a file to append.
 set -eu
 export LC_ALL=C
 root=$(CDPATH='' cd -P -- "$(dirname -- "$0")/.." && pwd)
@@ -20,7 +21,7 @@ heading() {
 # a library that is compiled in. With -n it writes nothing, so a build may be running.
 inputs() {
     cat headroom*.map | tr -s ' ()\t' '\n' | grep '^/'
-    "$(sed -n 's/^CMAKE_MAKE_PROGRAM:[A-Z]*=//p' CMakeCache.txt)" -n -t deps >"$work/deps"
+    "$(cache_value CMAKE_MAKE_PROGRAM)" -n -t deps >"$work/deps"
     awk '/^[^ ]/ { is_shipped = $0 !~ /^(tests|bench)\// } is_shipped && sub(/^ +\//, "/")' "$work/deps"
 }
 
@@ -34,11 +35,30 @@ third_party() {
     done
 }
 
+# cache_value NAME: of the build's CMake cache.
+cache_value() {
+    sed -n "s/^$1:[A-Z]*=//p" CMakeCache.txt
+}
+
 # Writes the packages that own the files, and the files that none owns. dpkg may know /usr/lib as /lib.
 find_owners() {
     sed 'p; s,^/usr/,/,' "$work/files" | xargs -d '\n' dpkg-query --search 2>/dev/null >"$work/owned" || true
     sed -n '/diversion /!s,: /.*,,p' "$work/owned" | tr -s ', ' '\n' | sort -u >"$work/packages"
     sed 's,^[^/]*,,; p; s,^,/usr,' "$work/owned" | sort -u | comm -23 "$work/files" - >"$work/unowned"
+}
+
+# A GCC that no package has installed: its headers and start-up objects are in the folder of its libgcc.
+print_compiler() {
+    compiler=$(cache_value CMAKE_C_COMPILER)
+    libgcc=$(realpath -- "$("$compiler" -print-libgcc-file-name)")
+    folder=${libgcc%/*}/ awk 'index($0, ENVIRON["folder"]) != 1' "$work/unowned" >"$work/rest"
+    if "$compiler" --version | grep -q 'Free Software Foundation' && ! cmp -s "$work/rest" "$work/unowned"; then
+        mv "$work/rest" "$work/unowned"
+        heading gcc
+        "$compiler" --version
+        echo 'Its headers and runtime library are under the GPL, /usr/share/common-licenses/GPL-3, with the'
+        echo 'GCC Runtime Library Exception, version 3.1.'
+    fi
 }
 
 # Packages of one source often share their text, which is printed once.
@@ -70,11 +90,12 @@ print_packages() {
     { inputs && { [ $# -eq 0 ] || find "$@" -type f; }; } >"$work/inputs"
     third_party <"$work/inputs" >"$work/files"
     find_owners
+    print_compiler >"$work/copyrights"
     if [ -s "$work/unowned" ] && [ -z "$other" ]; then
         fail "no package owns these files. Put their notices into a file, and name it in HEADROOM_OTHER_NOTICES:
 $(head -n 20 "$work/unowned")"
     fi
-    print_copyrights >"$work/copyrights"
+    print_copyrights >>"$work/copyrights"
     heading 'Packages, and their source packages'
     # shellcheck disable=SC2016 # the fields are dpkg's
     xargs dpkg-query --show -f '${Package} ${Version}, from ${source:Package} ${source:Version}\n' <"$work/packages"

@@ -26,7 +26,7 @@ def check(case, prefix, *shipped, built_in="/"):
     build = build.replace("libmsgpack-dev", "libmsgpack(-c)?-dev")  # in Debian 13 the first only depends on the second
     libraries = re.findall(r"(?m)^(?:lib|zlib)\S+", build)
     case.assertGreater(len(libraries), 15)
-    for package in *libraries, r"libgcc-\d+-dev", *shipped:
+    for package in *libraries, r"libgcc-\d+-dev|gcc", *shipped:
         case.assertRegex(text_of(notices, package) or "", r"(?i)copyright|public domain", package)
     case.assertIsNone(text_of(notices, "libcmocka-dev"))
     for name in "LGPL-2.1", "GPL-3", "Apache-2.0":
