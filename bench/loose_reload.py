@@ -50,7 +50,7 @@ class Seen:
     slowest_ms: float
     cpu_s: float
 
-    def is_worse_than(self, other: "Seen") -> bool:
+    def is_worse_than(self, other: Seen) -> bool:
         return (self.spoiled > other.spoiled or self.p99_ms > max(other.p99_ms, HARMLESS_MS) or
                 self.slowest_ms > max(other.slowest_ms, HARMLESS_MS))
 

@@ -28,7 +28,7 @@ class Address:
     def __str__(self) -> str:
         return f"{self.host}:{self.port}"
 
-    def plus(self, ports: int) -> "Address":
+    def plus(self, ports: int) -> Address:
         return Address(self.host, self.port + ports)
 
 

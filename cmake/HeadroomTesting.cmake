@@ -1,17 +1,21 @@
-# Tests are built where their packages are installed, unless -DBUILD_TESTING=ON or OFF decides. The automatic choice is
-# not cached, so configuring again after installing the packages turns the tests on.
+# Tests are built where cmocka and Python are installed, unless -DBUILD_TESTING=ON or OFF decides. The automatic choice
+# is not cached, so configuring again after installing them turns the tests on.
+if(NOT DEFINED BUILD_TESTING)
+  find_path(CMOCKA_INCLUDE_DIR cmocka.h)
+  if(NOT CMOCKA_INCLUDE_DIR)
+    message(STATUS "Tests are not built: they need cmocka (sh deploy/install-packages.sh test)")
+    set(BUILD_TESTING OFF)
+  endif()
+endif()
 if(BUILD_TESTING OR NOT DEFINED BUILD_TESTING)
   execute_process(COMMAND sh "${PROJECT_SOURCE_DIR}/tests/python.sh" ${Python3_EXECUTABLE}
                   OUTPUT_VARIABLE Python3_EXECUTABLE OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_VARIABLE python_problem)
-endif()
-if(NOT DEFINED BUILD_TESTING)
-  find_path(CMOCKA_INCLUDE_DIR cmocka.h)
-  if(NOT CMOCKA_INCLUDE_DIR OR NOT Python3_EXECUTABLE)
-    message(STATUS "Tests are not built: they need cmocka and Python modules (sh deploy/install-packages.sh test)")
+  if(NOT Python3_EXECUTABLE AND BUILD_TESTING)
+    message(FATAL_ERROR "${python_problem}")
+  elseif(NOT Python3_EXECUTABLE)
+    message(STATUS "Tests are not built. ${python_problem}")
     set(BUILD_TESTING OFF)
   endif()
-elseif(BUILD_TESTING AND NOT Python3_EXECUTABLE)
-  message(FATAL_ERROR "${python_problem}")
 endif()
 include(CTest)
 

@@ -16,12 +16,10 @@ is_installed() {
     dpkg-query -W -f '${Status}' "$1" 2>/dev/null | grep -q ' installed$'
 }
 
-# With apt, Python's packages are installed anyway: the build may choose another Python than the first on the path.
 is_found() {
     case $1 in
     /*) [ -e "$1" ] ;;
     *.h) echo "#include <$1>" | gcc -E - >/dev/null 2>&1 || [ -e "/usr/include/$1" ] ;;
-    *.py) ! has_apt && python3 -c "import ${1%.py}" 2>/dev/null ;;
     *) has "$1" ;;
     esac
 }

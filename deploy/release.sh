@@ -21,7 +21,7 @@ cd "$root"
 
 missing=
 python3 -m pip --version >/dev/null 2>&1 || missing=' pip'
-for tool in npm helm; do
+for tool in npm mvn helm; do
     command -v $tool >/dev/null || missing="$missing $tool"
 done
 [ -z "$missing" ] || fail "install these first:$missing"
@@ -38,7 +38,7 @@ trap 'rm -rf "$work"' EXIT
 mkdir "$work/files"
 
 echo "[1/5] the tarball and the package of $version"
-sh deploy/install-packages.sh build package java
+sh deploy/install-packages.sh build package
 bash tests/quiet.sh cmake --preset static
 bash tests/quiet.sh --progress cmake --build --preset static --target tarball
 bash tests/quiet.sh cmake --build --preset static --target deb

@@ -1,17 +1,16 @@
 #!/bin/sh
-# python.sh [PYTHON]: prints the path of a Python that can run the tests: this one, or the first such on PATH. The very
-# first on PATH may be a version manager's, which does not see the system's packages.
-set -euf
-probe='import sys, jsonschema, msgpack, yaml
-assert sys.version_info >= (3, 11)
-print(sys.executable)'
+# python.sh [PYTHON]: prints the path of the Python that runs the tests. That is a virtual environment in the user's
+# cache, with the packages of requirements.txt. It is made from PYTHON, or else from the Python 3.15 or later on PATH.
+set -eu
+here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
 
-IFS=:
-for python in ${1:-$(echo "$PATH:" | sed 's,:,/python3:,g')}; do
-    if "$python" -c "$probe" 2>/dev/null; then
+[ $# -gt 0 ] || set -- python3 python3.15
+for python; do
+    if "$python" -c 'import sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null; then
+        folder=$("$python" -B "$here/lint/fetch.py" pip tests "$here/requirements.txt")
+        echo "$folder/python3"
         exit 0
     fi
 done
-echo "The tests need Python 3.11 with jsonschema, msgpack and yaml${1:+, which $1 is not}." \
-    'Run: sh deploy/install-packages.sh test' >&2
+echo "The tests need Python 3.15 or later, and did not find it as: $*. See docs/operate/platforms.md." >&2
 exit 1

@@ -281,7 +281,7 @@ class Gateway:
             assert self.process.poll() is None, f"{self.name} has ended"
             try:
                 return self.ask("/keyed", key).status in statuses
-            except (ConnectionError, socket.timeout):
+            except (TimeoutError, ConnectionError):
                 return False
         key = new_key()
         cluster.until(f"{self.name} answers one of {statuses}", answers)

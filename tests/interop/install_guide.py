@@ -31,7 +31,7 @@ def prepare_root(bare, package, folder):
     machines.run_in(root, """
         apt-get update
         apt-get install -y --no-install-recommends --download-only /tmp/headroom.deb
-        apt-get install -y --no-install-recommends --download-only ansible-core python3-msgpack
+        apt-get install -y --no-install-recommends --download-only ansible-core
         mkdir /mirror
         cp /var/cache/apt/archives/*.deb /mirror
         apt-get install -y --no-install-recommends systemd openssh-server curl python3

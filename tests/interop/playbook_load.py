@@ -1,4 +1,4 @@
-"""Customers who spend far less than their quotas, through the Python client. It runs on test_playbook.py's workstation.
+"""Customers who spend far less than their quotas, through the Python client. test_playbook.py runs it.
 
 It prints a line once all have spent, and goes on until its input ends. Then it compares the nodes' counts with its
 own ledger, and prints the result as JSON.

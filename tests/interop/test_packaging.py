@@ -47,7 +47,7 @@ class Notices(Case):
         build.mkdir(exist_ok=True)
         (build / "main.c").write_text(f"#include <{include}>\nint main(void) {{ return 0; }}\n")
         (build / "CMakeLists.txt").write_text(f"""
-            cmake_minimum_required(VERSION 3.22)
+            cmake_minimum_required(VERSION 4.4)
             project(p C)
             add_executable(headroomd main.c)
             target_link_libraries(headroomd -Wl,-Map=headroomd.map {libraries})""")

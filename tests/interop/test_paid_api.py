@@ -127,7 +127,7 @@ class PaidApi(case.Case):
     def test_the_guide(self):
         eu, us = self.proxies
         first_payment, second_payment, close, usage = COMMANDS
-        this_month = datetime.datetime.now(datetime.timezone.utc).replace(day=1, hour=0, minute=0, second=0)
+        this_month = datetime.datetime.now(datetime.UTC).replace(day=1, hour=0, minute=0, second=0)
         self.months = this_month, (this_month + datetime.timedelta(days=32)).replace(day=1)
 
         self.follow(first_payment, self.nodes[0])

@@ -8,6 +8,7 @@ import os
 import pathlib
 import re
 import shutil
+import subprocess
 import sys
 import time
 import unittest
@@ -45,7 +46,8 @@ def released_package():
             cmake --build --preset quick --target deb
             mv build/quick/headroom_*.deb ..
             cd .. && rm -r source"""], timeout=3000, cwd=folder,
-                     env=os.environ | {"GIT_CEILING_DIRECTORIES": str(folder), "HEADROOM_WERROR": "OFF"})
+                     env=os.environ | {"GIT_CEILING_DIRECTORIES": str(folder), "HEADROOM_WERROR": "OFF",
+                                       "HEADROOM_OTHER_NOTICES": os.devnull})  # it knows only Debian's compilers
     [package] = programs.fetched("released-package", RELEASE, fetch).glob("*.deb")
     return package
 
@@ -109,11 +111,12 @@ class Playbook(install_guide.Case):
 
     @contextlib.contextmanager
     def load(self):
-        self.workstation.run("apt-get install -y python3-msgpack")
-        home = self.workstation.root / "root"
-        shutil.copytree(ROOT / "clients/python/src/headroom_client", home / "headroom_client")
-        shutil.copy(ROOT / "tests/interop/playbook_load.py", home / "load.py")
-        with self.workstation.start("python3 load.py eu us") as process:
+        """On the workstation's network and with its files, but with this Python: Debian's is too old for the client."""
+        command = ["nsenter", f"--net=/run/netns/{self.workstation.name}", sys.executable, "-B",
+                   ROOT / "tests/interop/playbook_load.py", "eu", "us"]
+        with subprocess.Popen(command, cwd=self.workstation.root / "root", stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              env={"PATH": os.defpath, "PYTHONPATH": ROOT / "clients/python/src"}) as process:
             first = process.stdout.readline()
             if first != "spending\n":
                 self.fail(first + process.stdout.read())

@@ -2,7 +2,6 @@
 
     python3 test_schema.py BUILD"""
 import json
-import os
 import pathlib
 import re
 import subprocess
@@ -10,16 +9,8 @@ import sys
 import tempfile
 import unittest
 
-import programs
-
-DEBIAN_PYTHON = "/usr/bin/python3"
-try:
-    import jsonschema
-    import yaml
-except ImportError:
-    if sys.executable != DEBIAN_PYTHON and os.path.exists(DEBIAN_PYTHON):
-        os.execv(DEBIAN_PYTHON, [DEBIAN_PYTHON, "-B", *sys.argv])
-    programs.skip("python3-jsonschema and python3-yaml are not installed")
+import jsonschema
+import yaml
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 HEADROOM = pathlib.Path(sys.argv[1]).resolve() / "headroom"

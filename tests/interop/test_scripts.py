@@ -48,7 +48,7 @@ class Scripts(unittest.TestCase):
 
     def test_builds_and_tests_show_progress(self):
         (self.folder / "CMakeLists.txt").write_text("""
-            cmake_minimum_required(VERSION 3.22)
+            cmake_minimum_required(VERSION 4.4)
             project(p NONE)
             enable_testing()
             foreach(i RANGE 1 40)

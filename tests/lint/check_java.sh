@@ -5,7 +5,7 @@ set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)"
 
 command -v mvn >/dev/null || {
-    echo "check_java.sh needs Maven: sh deploy/install-packages.sh java" >&2
+    echo "check_java.sh needs Java 25 and Maven 3.10, or later" >&2
     exit 1
 }
 MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${MAVEN_OPTS:-}" \

@@ -19,7 +19,8 @@ files '*.py' ':!tests' ':!clients/python' ':!deploy/ansible' |
     xargs -r -n 1 "$tools/mypy" --config-file tests/lint/mypy.ini || status=1
 "$tools/mypy" --strict --cache-dir build/mypy-client clients/python/src/headroom_client || status=1
 PYTHONPATH=clients/python/src "$tools/mypy" --strict --cache-dir build/mypy-client clients/python/examples || status=1
-MYPYPATH=deploy/ansible/collections "$tools/mypy" --config-file tests/lint/mypy.ini -p ansible_collections || status=1
+MYPYPATH=deploy/ansible/collections \
+    "$tools/mypy" --config-file tests/lint/mypy.ini --python-version 3.11 -p ansible_collections || status=1
 ANSIBLE_COLLECTIONS_PATH=$PWD/deploy/ansible/collections \
     ansible-lint --offline --strict --profile production deploy/ansible/playbook.yaml </dev/null || status=1
 exit $status

@@ -6,7 +6,10 @@ cd "$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)"
 pinned=tests/lint/web
 tools=build/lint-web
 
-command -v npm >/dev/null || sh deploy/install-packages.sh web
+command -v npm >/dev/null || {
+    echo "check_web.sh needs npm: install Node.js 26 or later" >&2
+    exit 1
+}
 modules=$(python3 -B tests/lint/fetch.py npm lint-web $pinned)
 rm -rf $tools
 mkdir -p $tools

@@ -25,7 +25,7 @@ class Divide(unittest.TestCase):
         (folder / "tests").symlink_to(ROOT / "tests")
         (folder / "test_it.py").write_text(SCRIPT.format(passes=passes))
         (folder / "CMakeLists.txt").write_text(f"""
-            cmake_minimum_required(VERSION 3.22)
+            cmake_minimum_required(VERSION 4.4)
             project(planted NONE)
             include("{ROOT}/cmake/HeadroomTesting.cmake")
             headroom_divide(it {parts})

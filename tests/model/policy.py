@@ -17,7 +17,7 @@ import copy
 import ipaddress
 import math
 from collections import Counter, namedtuple
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from fractions import Fraction
 
 import model
@@ -123,7 +123,7 @@ class AnchoredMonths:
         return calendar.timegm((year, month + 1, day, 0, 0, 0)) * NS["s"]
 
     def period(self, at_ns):
-        today = datetime.fromtimestamp(at_ns // NS["s"], timezone.utc)
+        today = datetime.fromtimestamp(at_ns // NS["s"], UTC)
         months = today.year * 12 + today.month - 1
         months -= at_ns < self.begin(months)
         return self.begin(months), self.begin(months + 1)

@@ -59,11 +59,11 @@ class Account:
 # --- months ---
 
 def month_at(seconds: float) -> str:
-    return datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).strftime("%Y-%m")
+    return datetime.datetime.fromtimestamp(seconds, datetime.UTC).strftime("%Y-%m")
 
 
 def start_of(month: str) -> float:
-    return datetime.datetime.strptime(month, "%Y-%m").replace(tzinfo=datetime.timezone.utc).timestamp()
+    return datetime.datetime.strptime(month, "%Y-%m").replace(tzinfo=datetime.UTC).timestamp()
 
 
 def month_after(month: str) -> str:

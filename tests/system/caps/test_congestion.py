@@ -127,7 +127,7 @@ class Trial:
         """The rows of `headroom usage`: one for each customer and quota."""
         command = self.command(region, "usage", "--keys", self.write("keys", customers), "--attribute", "user",
                                "--csv")
-        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, check=False)
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
         rows = list(csv.DictReader(done.stdout.splitlines()))
         assert len(rows) == QUOTAS_PER_KEY * len(customers), (done.stderr, done.stdout[:500])
         return rows

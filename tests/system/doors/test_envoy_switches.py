@@ -33,7 +33,7 @@ DAY_S = 86400
 
 
 def midnight(year, month, day):
-    return int(datetime.datetime(year, month, day, tzinfo=datetime.timezone.utc).timestamp())
+    return int(datetime.datetime(year, month, day, tzinfo=datetime.UTC).timestamp())
 
 
 class Switches(unittest.TestCase):

@@ -31,7 +31,7 @@ exit $status
 def start_of(month):
     """Month 1 is the one in which the test began."""
     year, index = divmod(TODAY.tm_year * 12 + TODAY.tm_mon - 2 + month, 12)
-    return datetime.datetime(year, index + 1, 1, tzinfo=datetime.timezone.utc)
+    return datetime.datetime(year, index + 1, 1, tzinfo=datetime.UTC)
 
 
 def name_of(month):

@@ -3,7 +3,7 @@
 import math
 import threading
 from collections.abc import Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from . import _methods
 from ._decision import Decision, Limit
@@ -17,7 +17,7 @@ AMOUNT_MAX = 2**53 - 1
 PAUSE_MIN = 0.01
 SLOT_POLL_INTERVAL = 0.1
 
-Amounts: TypeAlias = int | Mapping[str, int]
+type Amounts = int | Mapping[str, int]
 """A cost, or the values of the attributes that limits take their cost from."""
 
 

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import functools
 from collections.abc import AsyncIterator, Callable, Collection, Coroutine, Generator, Iterable, Sequence
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack, cast
+from typing import Any, Concatenate, Self, Unpack, cast
 
 from . import _methods, _overrides
 from ._admission import Admission, Amounts, Estimate, Wait
@@ -17,16 +17,13 @@ from ._lease import Lease
 from ._sockets import CLOSED, Host, reset_on_close
 from ._wire import Address, Decoder
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
 TURNS_MIN = 16  # A node is silent only after so many turns of the event loop. Connecting with TLS takes half of them.
 
 
-def _awaitable(method: Callable[Concatenate[Failover, P], Steps[T]]
-               ) -> Callable[Concatenate["AsyncClient", P], Coroutine[Any, Any, T]]:
+def _awaitable[**P, T](method: Callable[Concatenate[Failover, P], Steps[T]]
+                       ) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
     @functools.wraps(method)
-    async def run(self: "AsyncClient", /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def run(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return await self._run(method(self._core, *args, **kwargs))
 
     return run
@@ -84,7 +81,7 @@ class AsyncClient:
         return await self._admit(Wait(self._core, attributes, cost, limits, timeout))
 
     def reserve(self, attributes: _methods.Attributes, estimate: Amounts, *, cost_from: str | None = None,
-                limits: Sequence[str] | None = None) -> "_Reserving":
+                limits: Sequence[str] | None = None) -> _Reserving:
         """Checks a request at an estimated cost and waits out its delay, or raises `Denied`. The estimate is the
         request's cost, the value of the attribute `cost_from`, or a mapping of such attributes to their values. Use it
         with `await` or `async with`."""
@@ -122,19 +119,19 @@ class AsyncClient:
         """While an owner fails over, the steps go on in the background."""
         await asyncio.wait([self._spawn(self._run(steps))], timeout=self._core.patience)
 
-    async def _undo(self, steps: Steps[T], finished: asyncio.Event, undo: Callable[[T], Steps[None]]) -> None:
+    async def _undo[T](self, steps: Steps[T], finished: asyncio.Event, undo: Callable[[T], Steps[None]]) -> None:
         with contextlib.suppress(Exception):  # Its caller is gone.
             await finished.wait()
             await self._run(undo(await self._run(steps)))
 
-    def _spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def _spawn[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """A task that outlives its caller's cancellation."""
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
 
-    async def _run(self, steps: Steps[T], on_cancel: Callable[[T], Steps[None]] | None = None) -> T:
+    async def _run[T](self, steps: Steps[T], on_cancel: Callable[[T], Steps[None]] | None = None) -> T:
         """With `on_cancel`, a task of its own finishes the steps after a cancellation, and has their result undone."""
         with self._clocks.current():
             while True:
@@ -158,7 +155,7 @@ class AsyncClient:
         asyncio.get_running_loop().call_later(step, finished.set)
         return finished
 
-    def _connection_to(self, node: Address) -> "_Connection":
+    def _connection_to(self, node: Address) -> _Connection:
         key = asyncio.get_running_loop(), node
         if key not in self._connections:
             self._connections[key] = _Connection(self._core, node, self._hosts[node], self._clocks.current(),

@@ -4,7 +4,7 @@ that they name, and nothing if one refuses it. No I/O."""
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from ._decision import Decision, Limit
 from ._errors import Error, InvalidArgument
@@ -12,7 +12,7 @@ from ._event import Event
 from ._failover import Failover, Steps
 from ._methods import ask
 
-Params: TypeAlias = dict[str, Any]
+type Params = dict[str, Any]
 
 
 class Charge(NamedTuple):

@@ -46,6 +46,8 @@ class Limit:
     more_after: float | None = field(default=None, compare=False)
     """For a sliding limit that admits, the time until `remaining` grows."""
 
+    __setstate__ = _unpickle
+
     @classmethod
     def from_wire(cls, row: Mapping[str, Any], *, windows: bool = True) -> Self:
         return cls(
@@ -94,6 +96,8 @@ class Decision:
     refundable: bool = field(default=False, compare=False)
     """A limit has `refund_on`, so a `report` may give the cost back."""
 
+    __setstate__ = _unpickle
+
     def __bool__(self) -> bool:
         return self.allowed
 
@@ -122,7 +126,3 @@ class Decision:
             degraded=result.get("degraded", False),
             refundable=result.get("refundable", False),
         )
-
-
-# Not in the classes' bodies, where `dataclass` replaces it before Python 3.11.4.
-Limit.__setstate__ = Decision.__setstate__ = _unpickle  # type: ignore[attr-defined]

@@ -21,7 +21,7 @@ class Event:
     duration: float
     """In seconds, with all retries."""
 
-    def _for_hook(self) -> "Event":
+    def _for_hook(self) -> Event:
         """With a copy of the attributes, in which the middleware's bytes are text."""
         return replace(self, attributes={name: value.decode(errors="replace") if isinstance(value, bytes) else value
                                          for name, value in self.attributes.items() if name != "no_attributes"})

@@ -17,7 +17,7 @@ import ssl
 import time
 from collections.abc import Callable, Container, Generator, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Literal, TypeAlias, TypedDict, TypeVar
+from typing import Any, Literal, TypedDict
 
 from ._denials import Denials
 from ._errors import Error, Unavailable, parse_error, unknown_key
@@ -92,8 +92,7 @@ class Exchange:
         return min(self.deadline, heard_at + self.patience)
 
 
-T = TypeVar("T")
-Steps: TypeAlias = Generator[Exchange | float, None, T]
+type Steps[T] = Generator[Exchange | float, None, T]
 
 
 class Request:

@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
-from typing import Any, Literal, NamedTuple, TypeAlias
+from typing import Any, Literal, NamedTuple
 from urllib.parse import quote
 
 from . import _methods, _normalize, _sources
@@ -19,9 +19,9 @@ from ._hook import Reply
 from ._lease import Lease
 from ._route import Identity, declaration
 
-Request: TypeAlias = Mapping[str, Any]
-Cost: TypeAlias = int | Callable[[Any], int]
-Status: TypeAlias = int | Literal["timeout"]
+type Request = Mapping[str, Any]
+type Cost = int | Callable[[Any], int]
+type Status = int | Literal["timeout"]
 
 DEFAULT_HEADERS = {"ip": "X-Forwarded-For", "api_key": "X-Api-Key"}
 FULL_DETAIL = "the rate limiter has no room for this request"
@@ -61,7 +61,7 @@ class Record(Charges):
     """The latest, with the rows of all."""
     x_ratelimit: bool = False
     attributes: dict[str, Any] = field(default_factory=dict)
-    reporter: "Gate | None" = None
+    reporter: Gate | None = None
     report: Params = field(default_factory=dict)
     may_refund_by_mistake: bool = False
     """A plain report could refund a limit that was not charged, or that gets a refund of its own."""

@@ -3,7 +3,7 @@
 import uuid
 from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import IPv4Address, IPv6Address
-from typing import Any, Literal, Required, TypeAlias, TypedDict
+from typing import Any, Literal, Required, TypedDict
 
 from ._decision import Decision
 from ._errors import Error, Unavailable
@@ -11,7 +11,7 @@ from ._event import Event
 from ._failover import Failover, Request, Steps
 from ._usage import Usage
 
-Attributes: TypeAlias = Mapping[str, str | bytes | int | uuid.UUID | IPv4Address | IPv6Address | None]
+type Attributes = Mapping[str, str | bytes | int | uuid.UUID | IPv4Address | IPv6Address | None]
 """What limits know of a request. None stands for an absent attribute."""
 
 

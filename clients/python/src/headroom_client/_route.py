@@ -5,12 +5,12 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from types import MappingProxyType
-from typing import Any, TypeAlias
+from typing import Any
 
 from ._admission import whole
 from ._errors import InvalidArgument
 
-Identity: TypeAlias = Mapping[str, object]
+type Identity = Mapping[str, object]
 """What `identify` returns. A value is text, a number, or an object with a `__str__` of its own."""
 
 LIMITS_MAX = 32
@@ -26,19 +26,19 @@ class Route:
     identify: Any
     is_exempt: bool = False
 
-    def evaluated(self, call: Callable[[Any], Any]) -> "Route":
+    def evaluated(self, call: Callable[[Any], Any]) -> Route:
         identity = call(self.identify) if callable(self.identify) else self.identify
         cost = call(self.cost) if callable(self.cost) and identity is not None else self.cost
         return self.with_values(cost, identity)
 
-    async def awaited(self, argument: object) -> "Route":
+    async def awaited(self, argument: object) -> Route:
         """As `evaluated`, for functions of one argument, of which `identify` may be async."""
         identity = self.identify(argument) if callable(self.identify) else self.identify
         if inspect.isawaitable(identity):
             identity = await identity
         return Route(self.cost, self.limits, identity).evaluated(lambda function: function(argument))
 
-    def with_values(self, cost: object, identity: object) -> "Route":
+    def with_values(self, cost: object, identity: object) -> Route:
         if identity is None:
             return Route(None, None, None)
         if not isinstance(identity, Mapping):

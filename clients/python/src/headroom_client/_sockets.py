@@ -10,9 +10,6 @@ import struct
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import TypeVar
-
-T = TypeVar("T")
 
 CLOSED = "the node closed the connection"
 REFRESH_WAIT = 0.05
@@ -81,7 +78,7 @@ class Tls:
     def recv(self, size: int) -> bytes:
         return self._complete(lambda: self._tls.read(size))
 
-    def _complete(self, operation: Callable[[], T]) -> T:
+    def _complete[T](self, operation: Callable[[], T]) -> T:
         while True:
             try:
                 return operation()

@@ -3,14 +3,14 @@ forward auth's (node/door/common/source.c), byte for byte."""
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 from urllib.parse import unquote_to_bytes
 
 from . import _normalize
 from ._errors import InvalidArgument
 
-Spec: TypeAlias = str | Mapping[str, str | bool]
-Specs: TypeAlias = Spec | Sequence[Spec] | None
+type Spec = str | Mapping[str, str | bool]
+type Specs = Spec | Sequence[Spec] | None
 
 DECODED_BYTES_MAX = 8192
 REQUEST_LINE = ("method", "path", "host")

@@ -11,7 +11,7 @@ import time
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future
-from typing import Concatenate, ParamSpec, Self, TypeVar, Unpack
+from typing import Concatenate, Self, Unpack
 
 from . import _methods, _overrides
 from ._admission import Admission, Amounts, Estimate, Wait
@@ -23,9 +23,6 @@ from ._lease import Lease
 from ._sockets import CLOSED, Host, Tls, reset_on_close
 from ._wire import Address, Decoder
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
 POLL_PAUSE_MIN, POLL_PAUSE_MAX = 0.002, 0.05
 HANDSHAKES_MAX = 4  # At a time with one node.
 
@@ -33,9 +30,9 @@ HANDSHAKES_MAX = 4  # At a time with one node.
 _clock = contextvars.ContextVar[CallClock]("headroom.clock")
 
 
-def _blocking(method: Callable[Concatenate[Failover, P], Steps[T]]) -> Callable[Concatenate["Client", P], T]:
+def _blocking[**P, T](method: Callable[Concatenate[Failover, P], Steps[T]]) -> Callable[Concatenate[Client, P], T]:
     @functools.wraps(method)
-    def run(self: "Client", /, *args: P.args, **kwargs: P.kwargs) -> T:
+    def run(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return self._run(method(self._core, *args, **kwargs))
 
     return run
@@ -99,7 +96,7 @@ class Client:
         return self._admit(Wait(self._core, attributes, cost, limits, timeout))
 
     def reserve(self, attributes: _methods.Attributes, estimate: Amounts, *, cost_from: str | None = None,
-                limits: Sequence[str] | None = None) -> "Reservation":
+                limits: Sequence[str] | None = None) -> Reservation:
         """Checks a request at an estimated cost and waits out its delay, or raises `Denied`. The estimate is the
         request's cost, the value of the attribute `cost_from`, or a mapping of such attributes to their values."""
         admission = Estimate(self._core, attributes, estimate, limits, cost_from)
@@ -126,7 +123,7 @@ class Client:
             raise
         return admission.decision
 
-    def _run(self, steps: Steps[T], *, finishes: bool = False) -> T:
+    def _run[T](self, steps: Steps[T], *, finishes: bool = False) -> T:
         """With `finishes`, the steps run to their end before an interruption is raised, so their outcome is known."""
         token = _clock.set(CallClock(self._core.patience))
         try:
@@ -134,7 +131,7 @@ class Client:
         finally:
             _clock.reset(token)
 
-    def _drive(self, steps: Steps[T], finishes: bool) -> T:
+    def _drive[T](self, steps: Steps[T], finishes: bool) -> T:
         while True:
             try:
                 step = next(steps)
@@ -178,7 +175,7 @@ class Client:
         finally:
             self._active[step.node].discard(step)
 
-    def _connection_for(self, exchange: Exchange, time_left: Callable[[], float]) -> "_Connection":
+    def _connection_for(self, exchange: Exchange, time_left: Callable[[], float]) -> _Connection:
         """A crowd of callers can use up the process's open files. That is no outage, so the call waits for the
         connection of another."""
         node, pause = exchange.node, POLL_PAUSE_MIN
@@ -196,7 +193,7 @@ class Client:
                 _clock.get().has_waited(pause)
             pause = min(2 * pause, POLL_PAUSE_MAX)
 
-    def _open(self, exchange: Exchange, time_left: Callable[[], float]) -> "_Connection":
+    def _open(self, exchange: Exchange, time_left: Callable[[], float]) -> _Connection:
         """If a crowd of callers made their TLS handshakes at once, all would be late, and fail open."""
         node, pid, silence = exchange.node, os.getpid(), 0.0
         if not self._may_connect(node):
@@ -225,7 +222,7 @@ class Client:
             return False
         return not self._core.tls or self._handshakes[node].count(os.getpid()) < HANDSHAKES_MAX
 
-    def _await_turn(self, exchange: Exchange, silence_max: float) -> "tuple[_Connection | None, float]":
+    def _await_turn(self, exchange: Exchange, silence_max: float) -> tuple[_Connection | None, float]:
         """Returns the connection of another call, or None when this one may connect, and for how long the node has
         been silent. Only that time counts against the deadline, unless new connections hang: then all time since
         the last handshake does."""
@@ -246,7 +243,7 @@ class Client:
         clock.has_waited(stall if node in self._hanging else silence)
         return connection, silence
 
-    def _await_connection(self, node: Address, seconds: float) -> "_Connection | None":
+    def _await_connection(self, node: Address, seconds: float) -> _Connection | None:
         """Handing a connection from thread to thread is slow in a crowd, so it is done only while new ones hang."""
         if node not in self._hanging:
             time.sleep(seconds)
@@ -259,7 +256,7 @@ class Client:
             waiters.remove(offer)
         return self._take_idle(node) if offer.cancel() else offer.result()
 
-    def _give_back(self, node: Address, connection: "_Connection") -> None:
+    def _give_back(self, node: Address, connection: _Connection) -> None:
         """Calls that wait come first. Otherwise a thread that calls in a loop would keep the connection."""
         waiters = self._waiters[os.getpid(), node]
         while waiters:
@@ -276,7 +273,7 @@ class Client:
         while connection := self._take_idle(node):
             connection.socket.close()
 
-    def _take_idle(self, node: Address) -> "_Connection | None":
+    def _take_idle(self, node: Address) -> _Connection | None:
         while True:
             try:
                 connection = self._idle[node].pop()

@@ -5,18 +5,17 @@ before it gets there is checked then, and a refusal takes the place of that answ
 
 import contextlib
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from ._gate import Refusal, Request
 from ._layout import Probe, name_of, warn_once
 from ._route import Route, distinct, joined
 from .wsgi import _Checks
 
-T = TypeVar("T")
 CURE = "Put the decorator limit() on its handler, below authentication"
 
 
-def declare(mark: str, route: Route, target: T, wrap: Callable[[Any], Any] | None) -> T:
+def declare[T](mark: str, route: Route, target: T, wrap: Callable[[Any], Any] | None) -> T:
     """Notes the route in the attribute `mark`: of a function's wrapper, or without `wrap` of the target itself."""
     routes = getattr(target, mark, ())
     marked: T = wrap(target) if wrap else target

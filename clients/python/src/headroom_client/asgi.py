@@ -6,7 +6,7 @@
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, MutableMapping, Sequence
-from typing import Any, TypeAlias, Unpack
+from typing import Any, Unpack
 
 from . import _hook, _sources
 from ._async import AsyncClient, AsyncSlots
@@ -20,13 +20,13 @@ from ._sync import Client
 
 __all__ = ["RateLimitMiddleware"]
 
-Scope: TypeAlias = MutableMapping[str, Any]
-Message: TypeAlias = MutableMapping[str, Any]
-Receive: TypeAlias = Callable[[], Awaitable[Message]]
-Send: TypeAlias = Callable[[Message], Awaitable[None]]
-App: TypeAlias = Callable[[Scope, Receive, Send], Awaitable[None]]
-Identify: TypeAlias = Callable[[Scope], Identity | None | Awaitable[Identity | None]]
-OnRefusal: TypeAlias = Callable[[Decision, Scope], App | None | Awaitable[App | None]]
+type Scope = MutableMapping[str, Any]
+type Message = MutableMapping[str, Any]
+type Receive = Callable[[], Awaitable[Message]]
+type Send = Callable[[Message], Awaitable[None]]
+type App = Callable[[Scope, Receive, Send], Awaitable[None]]
+type Identify = Callable[[Scope], Identity | None | Awaitable[Identity | None]]
+type OnRefusal = Callable[[Decision, Scope], App | None | Awaitable[App | None]]
 
 STARTS = frozenset({"http.response.start", "websocket.http.response.start", "websocket.accept"})
 RECEIVE_TURNS = 32  # Of the event loop. Each Starlette BaseHTTPMiddleware further out takes some to pass a message on.

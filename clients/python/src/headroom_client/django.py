@@ -9,7 +9,7 @@ import functools
 import inspect
 import weakref
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 from urllib.parse import unquote_to_bytes
 
 from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefunction, sync_to_async
@@ -31,7 +31,6 @@ from .wsgi import _Checks, _header_bytes, _Middleware, _request
 
 __all__ = ["RateLimitMiddleware", "exempt", "limit"]
 
-T = TypeVar("T")
 MARK = "_headroom"
 FUNCTION_OPTIONS = "identify", "cost", "on_refusal"
 AFTER_INITIAL = declaration(None, None, None)
@@ -101,19 +100,19 @@ class RateLimitMiddleware:
         return request.META[MARK].take_raised()
 
 
-def limit(*, cost: int | Callable[[Any], int] | None = None, limits: Sequence[str] | None = None,
-          identify: Identity | Callable[[Any], Identity | None] | None = None) -> Callable[[T], T]:
+def limit[T](*, cost: int | Callable[[Any], int] | None = None, limits: Sequence[str] | None = None,
+             identify: Identity | Callable[[Any], Identity | None] | None = None) -> Callable[[T], T]:
     """Declares the cost, limits and further attributes of a view, or of a view's class or method. On a function it goes
     below the decorators of authentication."""
     return functools.partial(_declare, declaration(cost, limits, identify))
 
 
-def exempt(target: T) -> T:
+def exempt[T](target: T) -> T:
     """Leaves the requests of a view, or of a view's class or method, unchecked."""
     return _declare(EXEMPT, target)
 
 
-def _declare(route: Route, target: T) -> T:
+def _declare[T](route: Route, target: T) -> T:
     def reach(view: Callable[..., Any], args: tuple[Any, ...]) -> Any:
         request = args[0] if hasattr(args[0], "META") else args[1]
         if MARK not in request.META:

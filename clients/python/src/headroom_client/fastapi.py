@@ -12,7 +12,7 @@ import functools
 import inspect
 import json
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from typing import Annotated, Any, TypeAlias
+from typing import Annotated, Any
 
 import fastapi.routing
 from fastapi import Depends, HTTPException
@@ -29,7 +29,7 @@ from .asgi import STARTS, App, Message, RateLimitMiddleware, Receive, Scope, Sen
 __all__ = ["Limiter"]
 
 HANDLER_FAILED = "the handler for status %d has failed"
-Dependency: TypeAlias = Callable[..., Awaitable[None]]
+type Dependency = Callable[..., Awaitable[None]]
 
 
 class Limiter:

@@ -11,7 +11,7 @@ import functools
 import inspect
 import weakref
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 import flask
@@ -26,8 +26,6 @@ from ._views import Visit, declare, declared, handler_of
 from .wsgi import _Middleware, _request, _Response
 
 __all__ = ["Limiter"]
-
-T = TypeVar("T")
 
 
 class Limiter:
@@ -69,17 +67,17 @@ class Limiter:
         # Hooks would run in the order of their registration, maybe before authentication or the start of a span.
         vars(app).update(wsgi_app=wsgi_app, dispatch_request=dispatch_request, process_response=process_response)
 
-    def limit(self, *, cost: int | Callable[[], int] | None = None, limits: Sequence[str] | None = None,
-              identify: Identity | Callable[[], Identity | None] | None = None) -> Callable[[T], T]:
+    def limit[T](self, *, cost: int | Callable[[], int] | None = None, limits: Sequence[str] | None = None,
+                 identify: Identity | Callable[[], Identity | None] | None = None) -> Callable[[T], T]:
         """Declares the cost, limits and further attributes of a view, a view's class or method, or a blueprint. On a
         view it goes below the decorators of routing and authentication."""
         return functools.partial(self._declare, declaration(cost, limits, identify))
 
-    def exempt(self, target: T) -> T:
+    def exempt[T](self, target: T) -> T:
         """Leaves the requests of a view, a view's class or method, or a blueprint unchecked."""
         return self._declare(EXEMPT, target)
 
-    def _declare(self, route: Route, target: T) -> T:
+    def _declare[T](self, route: Route, target: T) -> T:
         def wrap(view: Callable[..., Any]) -> Callable[..., Any]:
             @functools.wraps(view)
             def checked(*args: Any, **kwargs: Any) -> Any:

@@ -8,7 +8,7 @@ import select
 import time
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping, Sequence
-from typing import Any, Generic, TypeAlias, TypeVar, Unpack
+from typing import Any, Unpack
 from urllib.parse import quote, unquote_to_bytes
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
@@ -24,12 +24,11 @@ from ._sync import Client, Slots
 __all__ = ["RateLimitMiddleware"]
 
 
-A = TypeVar("A")
-CallHook: TypeAlias = Callable[[Callable[..., Any], Decision], _hook.Reply | None]
+type CallHook = Callable[[Callable[..., Any], Decision], _hook.Reply | None]
 """Calls `on_refusal` as a framework's users expect, and reads its response."""
 
 
-class _Middleware(Generic[A]):
+class _Middleware[A]:
     """The options of all middleware that blocks."""
 
     def __init__(self, app: A, nodes: str | Iterable[str] | Client = "127.0.0.1:7400", *,
