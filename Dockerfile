@@ -1,7 +1,9 @@
 # docker build -t headroom .
 # docs/operate/kubernetes.md explains how to run the image.
 
-FROM debian:12-slim AS build
+# Debian 14 has GCC 16, but its CMake is too old.
+FROM debian:forky-slim AS build
+RUN apt-get update && apt-get install -y --no-install-recommends pipx && pipx install --global cmake
 WORKDIR /src
 COPY deploy/install-packages.sh deploy/packages.txt deploy/
 RUN sh deploy/install-packages.sh build

@@ -3,6 +3,7 @@ run a command in one or to boot it. Copies are mounted in /run, which the test m
 import ctypes
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 
@@ -10,8 +11,9 @@ import containers
 import programs
 
 SUITE = "bookworm"
+SUITE_WITH_GCC = "forky"  # the first that has GCC 16
 COMMAND_S_MAX = 600
-ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8"}
+ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8"}
 NSPAWN = ["systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--link-journal=no", "--timezone=off"]
 
 
@@ -42,7 +44,8 @@ def mirror():
 def bare_root(suite=SUITE):
     """The smallest Debian. A debootstrap that is killed must not leave /proc mounted in the cache."""
     def fetch(folder):
-        programs.run(["unshare", "--mount", "debootstrap", "--variant=minbase", suite, folder / "root", mirror()])
+        programs.run(["unshare", "--mount", "debootstrap", "--variant=minbase", suite, folder / "root", mirror(),
+                      "sid"])  # every suite has this script, also one that debootstrap does not know yet
     return programs.fetched(f"debian-{suite}", suite, fetch) / "root"
 
 
@@ -53,6 +56,12 @@ def copy_of(root, folder):
     run(["mount", "-n", "-t", "overlay", "-o", f"lowerdir={root},upperdir={folder}/upper,workdir={folder}/work",
          "overlay", folder / "root"])
     return folder / "root"
+
+
+def trust_as_here(root):
+    """Lets pip in a root reach the index that this machine reaches, also through a proxy with a CA of its own."""
+    shutil.copy("/etc/ssl/certs/ca-certificates.crt", root / "etc/pip-ca.crt")
+    (root / "etc/pip.conf").write_text("[global]\ncert = /etc/pip-ca.crt\n")
 
 
 def run_in(root, script, timeout=COMMAND_S_MAX):

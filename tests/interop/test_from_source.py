@@ -1,5 +1,5 @@
-"""A copy of the source on a bare Debian 13, whose gcc is newer than that of the other tests. Each case compiles the
-programs, which takes minutes.
+"""A copy of the source on a bare Debian 14, with the tools that docs/operate/platforms.md adds. Each case compiles
+the programs, which takes minutes.
 
     python3 test_from_source.py BUILD [UNITTEST-ARGUMENT...]"""
 import pathlib
@@ -18,13 +18,17 @@ BUILD_S_MAX = 2400
 
 class FromSource(unittest.TestCase):
     def setUp(self):
-        bare = machines.bare_root("trixie")
+        bare = machines.bare_root(machines.SUITE_WITH_GCC)
         machines.enter_mount_namespace()
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         machines.run(["mount", "-n", "-t", "tmpfs", "machines", folder])
         self.addCleanup(machines.run, ["umount", "-n", "--lazy", folder])
         self.root = machines.copy_of(bare, folder)
         shutil.copytree(ROOT, self.root / "src", ignore=shutil.ignore_patterns("build", ".git", "node_modules"))
+        machines.trust_as_here(self.root)
+        tools = re.search(r"On Debian 14, .*?\n\n((?:    [^\n]*\n)+)", (ROOT / "docs/operate/platforms.md").read_text(),
+                          re.DOTALL)[1]
+        self.run_in_source(tools)
 
     def run_in_source(self, script):
         printed = machines.run_in(self.root, f"cd /src\n{script}", timeout=BUILD_S_MAX)
@@ -51,9 +55,10 @@ class FromSource(unittest.TestCase):
                 ! -user ann 2>&1)]"
             kill "$(sed -n 's/.*stop it with: kill //p' ~/printed)"
             mkdir -p build/quickstart
-            python3 -B tests/system/cli/test_readme.py "$PWD/build/demo/headroom" "$PWD" Pages.test_the_quickstart""")
+            python3.15 -B tests/system/cli/test_readme.py "$PWD/build/demo/headroom" "$PWD" \
+                Pages.test_the_quickstart""")
         printed = self.run_in_source("""
-            apt-get update && apt-get install -y --no-install-recommends sudo python3 curl
+            apt-get update && apt-get install -y --no-install-recommends sudo curl
             useradd --create-home ann
             echo 'ann ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ann
             chown -R ann: .

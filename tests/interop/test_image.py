@@ -29,7 +29,9 @@ class Image(unittest.TestCase):
 
         [base] = set(re.findall(r"^FROM (\S+)", (ROOT / "Dockerfile").read_text(), re.MULTILINE)) - {"scratch"}
         machines.run([*buildah, "from", "--name=base", "scratch"])
-        machines.run([*buildah, "add", "base", machines.bare_root(), "/"])
+        bare = machines.copy_of(machines.bare_root(machines.SUITE_WITH_GCC), folder / "bare")
+        machines.trust_as_here(bare)
+        machines.run([*buildah, "add", "base", bare, "/"])
         (folder / "slim").write_text(SLIM)
         machines.run([*buildah, "add", "base", folder / "slim", "/etc/dpkg/dpkg.cfg.d/slim"])
         machines.run([*buildah, "commit", "--rm", "--disable-compression", "base", base])

@@ -1,5 +1,5 @@
-"""deploy/try.sh, from a copy of the source, with the CMake and the gcc of Ubuntu 22.04, and without apt or dpkg.
-Some headers are Debian 11's, which are no newer than that Ubuntu's.
+"""deploy/try.sh, from a copy of the source, with the oldest CMake that the build accepts, and without apt or dpkg.
+Some headers are Debian 11's.
 
     python3 test_old_tools.py"""
 import os
@@ -34,18 +34,16 @@ def old_headers():
 class OldTools(unittest.TestCase):
     def test_the_demo_builds_and_runs(self):
         [cmake] = programs.pypi("cmake", HERE / "cmake.txt").parent.glob("lib/*/*/cmake/data/bin/cmake")
-        gcc = shutil.which("gcc-11") or programs.skip("gcc-11 is not installed")
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         source = shutil.copytree(HERE.parents[1], folder / "source",
                                  ignore=shutil.ignore_patterns("build", ".git", "node_modules"))
-        path = tools.path_without(folder / "bin", tools.APT, cmake=cmake, gcc=gcc)
+        path = tools.path_without(folder / "bin", tools.APT, cmake=cmake)
         flags = f"-isystem {old_headers()} -Werror=implicit-function-declaration"
         done = subprocess.run(["sh", "deploy/try.sh", "--seconds", "3"], cwd=source, check=False,
                               env=os.environ | {"PATH": path, "CFLAGS": flags})
         log = (source / "build/try.log").read_text()
         self.assertIn("packages: all are installed", log)
-        self.assertIn("The C compiler identification is GNU 11.", log)
-        self.assertIn("CMAKE_CACHE_MINOR_VERSION:INTERNAL=22\n", (source / "build/demo/CMakeCache.txt").read_text())
+        self.assertIn("CMAKE_CACHE_MINOR_VERSION:INTERNAL=4\n", (source / "build/demo/CMakeCache.txt").read_text())
         self.assertEqual(done.returncode, 0)
 
 
