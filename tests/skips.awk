@@ -66,6 +66,11 @@ BEGIN {
     next
 }
 
+# A test's properties are not its output.
+/^\t\t+<\/?propert(y|ies)/ {
+    next
+}
+
 /^\t<\/testcase>/ {
     if (is_skipped && !has_reason) {
         report("", last_line)
