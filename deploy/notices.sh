@@ -47,16 +47,18 @@ find_owners() {
     sed 's,^[^/]*,,; p; s,^,/usr,' "$work/owned" | sort -u | comm -23 "$work/files" - >"$work/unowned"
 }
 
-# A GCC that no package has installed: its headers and start-up objects are in the folder of its libgcc.
+# A GCC that no package has installed. Its headers and start-up objects are in the folder of libgcc.a, and its other
+# runtime libraries are known by their names.
 print_compiler() {
     compiler=$(cache_value CMAKE_C_COMPILER)
     libgcc=$(realpath -- "$("$compiler" -print-libgcc-file-name)")
-    folder=${libgcc%/*}/ awk 'index($0, ENVIRON["folder"]) != 1' "$work/unowned" >"$work/rest"
+    folder=${libgcc%/*}/ awk 'index($0, ENVIRON["folder"]) != 1 && !/\/lib(atomic|gcc)[._][^\/]*$/' \
+        "$work/unowned" >"$work/rest"
     if "$compiler" --version | grep -q 'Free Software Foundation' && ! cmp -s "$work/rest" "$work/unowned"; then
         mv "$work/rest" "$work/unowned"
         heading gcc
         "$compiler" --version
-        echo 'Its headers and runtime library are under the GPL, /usr/share/common-licenses/GPL-3, with the'
+        echo 'Its headers and runtime libraries are under the GPL, /usr/share/common-licenses/GPL-3, with the'
         echo 'GCC Runtime Library Exception, version 3.1.'
     fi
 }
