@@ -1,12 +1,12 @@
 # docker build -t headroom .
 # docs/operate/kubernetes.md explains how to run the image.
 
-# Debian 14 has GCC 16, but its CMake is too old.
-FROM debian:forky-slim AS build
-RUN apt-get update && apt-get install -y --no-install-recommends pipx && pipx install --global cmake
+FROM debian:12-slim AS build
 WORKDIR /src
-COPY deploy/install-packages.sh deploy/packages.txt deploy/
-RUN sh deploy/install-packages.sh build
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY deploy/install-packages.sh deploy/packages.txt deploy/toolchain.sh deploy/
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates \
+ && sh deploy/toolchain.sh && sh deploy/install-packages.sh build
 COPY . .
 RUN cmake --preset static \
  && cmake --build --preset static --target headroom headroomd headroom-ready \

@@ -11,7 +11,6 @@ import containers
 import programs
 
 SUITE = "bookworm"
-SUITE_WITH_GCC = "forky"  # the first that has GCC 16
 COMMAND_S_MAX = 600
 ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8"}
 NSPAWN = ["systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--link-journal=no", "--timezone=off"]
@@ -44,8 +43,7 @@ def mirror():
 def bare_root(suite=SUITE):
     """The smallest Debian. A debootstrap that is killed must not leave /proc mounted in the cache."""
     def fetch(folder):
-        programs.run(["unshare", "--mount", "debootstrap", "--variant=minbase", suite, folder / "root", mirror(),
-                      "sid"])  # every suite has this script, also one that debootstrap does not know yet
+        programs.run(["unshare", "--mount", "debootstrap", "--variant=minbase", suite, folder / "root", mirror()])
     return programs.fetched(f"debian-{suite}", suite, fetch) / "root"
 
 
@@ -59,9 +57,15 @@ def copy_of(root, folder):
 
 
 def trust_as_here(root):
-    """Lets pip in a root reach the index that this machine reaches, also through a proxy with a CA of its own."""
-    shutil.copy("/etc/ssl/certs/ca-certificates.crt", root / "etc/pip-ca.crt")
-    (root / "etc/pip.conf").write_text("[global]\ncert = /etc/pip-ca.crt\n")
+    """Lets micromamba and pip in a root trust what this machine trusts, such as the CA of a proxy."""
+    shutil.copy("/etc/ssl/certs/ca-certificates.crt", root / "etc/trusted.crt")
+    (root / "etc/pip.conf").write_text("[global]\ncert = /etc/trusted.crt\n")
+    (root / "etc/conda").mkdir()
+    (root / "etc/conda/.condarc").write_text("ssl_verify: /etc/trusted.crt\n")
+
+
+def micromamba():
+    return shutil.which("micromamba") or programs.skip("micromamba is not installed")
 
 
 def run_in(root, script, timeout=COMMAND_S_MAX):

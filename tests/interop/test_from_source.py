@@ -1,5 +1,5 @@
-"""A copy of the source on a bare Debian 14, with the tools that docs/operate/platforms.md adds. Each case compiles
-the programs, which takes minutes.
+"""A copy of the source on a bare Debian 13, with the tools of deploy/toolchain.sh. Each case compiles the
+programs, which takes minutes.
 
     python3 test_from_source.py BUILD [UNITTEST-ARGUMENT...]"""
 import pathlib
@@ -18,7 +18,7 @@ BUILD_S_MAX = 2400
 
 class FromSource(unittest.TestCase):
     def setUp(self):
-        bare = machines.bare_root(machines.SUITE_WITH_GCC)
+        bare = machines.bare_root("trixie")
         machines.enter_mount_namespace()
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         machines.run(["mount", "-n", "-t", "tmpfs", "machines", folder])
@@ -26,9 +26,8 @@ class FromSource(unittest.TestCase):
         self.root = machines.copy_of(bare, folder)
         shutil.copytree(ROOT, self.root / "src", ignore=shutil.ignore_patterns("build", ".git", "node_modules"))
         machines.trust_as_here(self.root)
-        tools = re.search(r"On Debian 14, .*?\n\n((?:    [^\n]*\n)+)", (ROOT / "docs/operate/platforms.md").read_text(),
-                          re.DOTALL)[1]
-        self.run_in_source(tools)
+        shutil.copy(machines.micromamba(), self.root / "usr/local/bin")
+        self.run_in_source("sh deploy/toolchain.sh --python")
 
     def run_in_source(self, script):
         printed = machines.run_in(self.root, f"cd /src\n{script}", timeout=BUILD_S_MAX)

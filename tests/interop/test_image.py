@@ -1,5 +1,5 @@
-"""Builds the Dockerfile with buildah and runs the image. A debootstrap root takes the place of the base image, so no
-registry is needed. It compiles a release, which takes minutes.
+"""Builds the Dockerfile with buildah and runs the image. A debootstrap root takes the place of the base image, and this
+machine's micromamba that of its image, so no registry is needed. It compiles a release, which takes minutes.
 
     python3 test_image.py"""
 import json
@@ -29,12 +29,16 @@ class Image(unittest.TestCase):
 
         [base] = set(re.findall(r"^FROM (\S+)", (ROOT / "Dockerfile").read_text(), re.MULTILINE)) - {"scratch"}
         machines.run([*buildah, "from", "--name=base", "scratch"])
-        bare = machines.copy_of(machines.bare_root(machines.SUITE_WITH_GCC), folder / "bare")
+        bare = machines.copy_of(machines.bare_root(), folder / "bare")
         machines.trust_as_here(bare)
         machines.run([*buildah, "add", "base", bare, "/"])
         (folder / "slim").write_text(SLIM)
         machines.run([*buildah, "add", "base", folder / "slim", "/etc/dpkg/dpkg.cfg.d/slim"])
         machines.run([*buildah, "commit", "--rm", "--disable-compression", "base", base])
+        [mamba] = re.findall(r"--from=(\S+) /bin/micromamba", (ROOT / "Dockerfile").read_text())
+        machines.run([*buildah, "from", "--name=mamba", "scratch"])
+        machines.run([*buildah, "add", "mamba", machines.micromamba(), "/bin/micromamba"])
+        machines.run([*buildah, "commit", "--rm", "--disable-compression", "mamba", mamba])
         subprocess.run([*buildah, "build", "--isolation=chroot", "--pull-never", "--format=docker", "--tag=headroom",
                         ROOT], check=True)
         config = json.loads(machines.run([*buildah, "inspect", "headroom"]))["Docker"]["config"]
