@@ -576,4 +576,6 @@ class FastApi(AsgiCase):
         self.assertEqual(self.events[0].attributes["route"], "reports")
         self.assert_costs(send, {"/free/plain": 2, "/free/exempt": 0})
         self.assert_costs(send, {"/router/rows/many": 1}, status=422)
+        self.assert_costs(functools.partial(send, method="HEAD"), {
+            "/mounted/rows/3": 3, "/mounted/exempt": 0, "/router/nested": 4, "/router/exempt": 0, "/free/plain": 2})
         self.assertRaisesRegex(RuntimeError, "add_middleware", self.send, mounted, "/nested")

@@ -104,6 +104,9 @@ def _route(routes: Any, scope: Scope) -> Any:
         match, child = route.matches(scope)
         if match == Match.FULL:
             return _route(inner, {**scope, **child}) if (inner := getattr(route, "routes", ())) else route
+    if scope.get("method") == "HEAD":  # Without a route for HEAD, FastAPI runs the function of its route for GET.
+        route = _route(routes, {**scope, "method": "GET"})
+        return route if hasattr(route, "dependant") else None
     return None
 
 
