@@ -41,6 +41,11 @@ import headroom.asgi, headroom_client.asgi
 from headroom.asgi import RateLimitMiddleware
 assert headroom is headroom_client and RateLimitMiddleware is headroom_client.asgi.RateLimitMiddleware""")
 
+    def test_attributes_can_be_a_base_class(self):
+        self.assertEqual(self.run_python(INSTALLS[0], """import collections.abc, headroom
+class Mine(headroom.Attributes): pass
+print(issubclass(Mine, collections.abc.Mapping))"""), "True\n")
+
     def test_a_decision_that_version_0_1_has_pickled(self):
         self.assertEqual(self.run_python(INSTALLS[0], f"""import pickle
 decision = pickle.loads({OLD_PICKLE!r})

@@ -11,7 +11,8 @@ from ._event import Event
 from ._failover import Failover, Request, Steps
 from ._usage import Usage
 
-type Attributes = Mapping[str, str | bytes | int | uuid.UUID | IPv4Address | IPv6Address | None]
+# Not a `type` statement, which could not be a base class.
+Attributes = Mapping[str, str | bytes | int | uuid.UUID | IPv4Address | IPv6Address | None]
 """What limits know of a request. None stands for an absent attribute."""
 
 
