@@ -74,12 +74,12 @@ static uint8_t first_of(const struct build *build, uint32_t partition, candidate
 {
     struct rank best = {0};
     uint8_t first = HR_CANDIDATE_NONE;
-    for (uint8_t i = 0; i < build->count; i++) {
+    for (uint32_t i = 0; i < build->count; i++) {
         if (among >> i & 1) {
             struct rank rank = rank_of(&build->candidates[i], partition);
             if (first == HR_CANDIDATE_NONE || is_before(&rank, &best)) {
                 best = rank;
-                first = i;
+                first = (uint8_t)i;
             }
         }
     }

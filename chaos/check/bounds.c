@@ -116,11 +116,7 @@ static struct hr_rule low_rule(const struct hr_rule *rule)
         low.rate = 0;
         low.period_ns = 1;
         break;
-    case HR_TOKEN_BUCKET:
-    case HR_GCRA:
-    case HR_LEAKY_BUCKET:
-    case HR_SLIDING_LOG:
-    case HR_CONCURRENCY:
+    default:
         break;
     }
     return low;

@@ -21,12 +21,9 @@ static enum form form_of(const struct hr_rule *rule)
         return QUOTA;
     case HR_CONCURRENCY:
         return LEASES;
-    case HR_TOKEN_BUCKET:
-    case HR_GCRA:
-    case HR_LEAKY_BUCKET:
+    default:
         return BUCKET;
     }
-    return BUCKET;
 }
 
 void hr_model_deinit(struct hr_model *model, const struct hr_rule *rule)

@@ -230,7 +230,7 @@ static bool run_batch(const struct hr_packets *packets, const char *program,
 {
     char command[128];
     (void)snprintf(command, sizeof(command), "PATH=$PATH:/usr/sbin:/sbin; %s || { cat >/dev/null; exit 1; }", program);
-    FILE *out = popen(command, "we");
+    FILE *out = popen(command, "we"); /* NOLINT(bugprone-command-processor): `program` is a constant */
     if (out == NULL) {
         return false;
     }

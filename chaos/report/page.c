@@ -242,7 +242,7 @@ static void put_shade(const struct drawing *drawing)
     for (uint32_t i = 0; i < time->fault_count;) {
         struct hr_page_fault fault = time->fault_at(time->of, i);
         hr_ns from = fault.from, until = fault.until;
-        while (++i < time->fault_count && (fault = time->fault_at(time->of, i)).from <= until) {
+        for (i++; i < time->fault_count && (fault = time->fault_at(time->of, i)).from <= until; i++) {
             until = hr_max(fault.until, until);
         }
         put_rect(drawing->out, x_of(drawing, from), TOP, x_of(drawing, until) - x_of(drawing, from), HEIGHT);

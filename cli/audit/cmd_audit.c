@@ -45,7 +45,7 @@ static int search(const struct hr_audit_request *request)
         (void)puts("no entries. By default denials are logged, but admissions only for limits with audit: true.");
     }
     hr_audit_found_print(request, &found);
-    if (found.notes != NULL && fclose(found.notes) == 0) {
+    if (found.notes != NULL && fclose(found.notes) == 0 && notes != NULL) {
         (void)fputs(notes, stdout);
     }
     free(notes);

@@ -42,8 +42,10 @@ static bool parse_listen(const char *text, void *to)
 static bool parse_tls_name(const char *text, void *to)
 {
     struct hr_init_plan *plan = to;
-    return plan->tls_name_count < HR_INIT_TLS_NAMES_MAX &&
-           hr_init_host_parse(hr_span_of(text), &plan->tls_names[plan->tls_name_count++]);
+    if (plan->tls_name_count == HR_INIT_TLS_NAMES_MAX) {
+        return false;
+    }
+    return hr_init_host_parse(hr_span_of(text), &plan->tls_names[plan->tls_name_count++]);
 }
 
 static bool parse_layout(const char *text, void *to)

@@ -105,8 +105,11 @@ FILE *hr_init_writer_create(struct hr_init_writer *w, const char *name, mode_t m
     }
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     note_made(w, path, fd >= 0);
+    if (fd < 0) {
+        return NULL;
+    }
     FILE *file = w->has_failed ? NULL : fdopen(fd, "w");
-    if (fd >= 0 && file == NULL) {
+    if (file == NULL) {
         hr_init_writer_fail(w, "cannot write a file", w->folder);
         (void)close(fd);
     }

@@ -23,14 +23,15 @@ static bool wait_for(struct hrc_connection *connection, short events, int64_t de
         const int64_t before_ms = hrc_now_ms();
         struct pollfd wanted = {.fd = connection->fd, .events = events};
         int ready = poll(&wanted, 1, (int)hrc_min(left_ms, INT_MAX));
+        const int failure = ready < 0 ? errno : 0;
         /* A late return is the process's own delay. Half of what was left then remains for the next step. */
         const int64_t waited_ms = hrc_now_ms() - before_ms;
         connection->clock_ms += waited_ms < left_ms ? waited_ms : ready > 0 ? left_ms / 2 : left_ms;
         if (ready > 0) {
             return true;
         }
-        if (ready < 0 && errno != EINTR) {
-            return fail_errno(error, errno);
+        if (ready < 0 && failure != EINTR) {
+            return fail_errno(error, failure);
         }
     }
     return hrc_fail(error, HEADROOM_TIMEOUT, "the node did not answer");

@@ -27,13 +27,18 @@ static bool read_v4(struct hr_span text, uint8_t *address)
 {
     size_t at = 0;
     for (size_t part = 0; part < 4; part++) {
+        if (part > 0) {
+            if (at == text.bytes || text.at[at] != '.') {
+                return false;
+            }
+            at++;
+        }
         size_t first = at;
         unsigned number = 0;
         for (; at < text.bytes && at < first + 3 && text.at[at] >= '0' && text.at[at] <= '9'; at++) {
             number = number * 10 + (unsigned)(text.at[at] - '0');
         }
-        if (at == first || number > UINT8_MAX || (text.at[first] == '0' && at > first + 1) ||
-            (part < 3 && (at == text.bytes || text.at[at++] != '.'))) {
+        if (at == first || number > UINT8_MAX || (text.at[first] == '0' && at > first + 1)) {
             return false;
         }
         address[part] = (uint8_t)number;

@@ -82,8 +82,9 @@ static void use_huge_pages(struct hr_span table)
 
 static bool map_core_memory(struct hr_worker_thread *thread, size_t bytes, struct hr_problem *problem)
 {
-    void *at = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    if (bytes == 0 || at == MAP_FAILED) {
+    const int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
+    void *at = bytes == 0 ? MAP_FAILED : mmap(NULL, bytes, PROT_READ | PROT_WRITE, flags, -1, 0);
+    if (at == MAP_FAILED) {
         hr_problem_what(problem, "cannot get %zu bytes of memory for the counters", bytes);
         hr_problem_where(problem, "memory");
         return false;

@@ -270,15 +270,15 @@ static uint8_t best_beside(const struct hr_plan *plan, uint8_t owner)
 {
     uint8_t best = HR_NODE_NONE;
     uint64_t best_rank = 0;
-    for (uint8_t i = 0; i < plan->count; i++) {
-        const bool is_apart = owner == HR_NODE_NONE || !share_host(plan, owner, i);
+    for (uint32_t i = 0; i < plan->count; i++) {
+        const bool is_apart = owner == HR_NODE_NONE || !share_host(plan, owner, (uint8_t)i);
         uint64_t rank = (uint64_t)is_apart << 63 | (uint64_t)plan->nodes[i].candidate.weight << 32;
         for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
             const struct hr_assignment *assignment = &plan->current->assignments[p];
             rank += assignment->owner == i ? HR_PARTITIONS + 1 : assignment->standby == i;
         }
         if (i != owner && plan->nodes[i].is_eligible && (!is_named(best) || rank > best_rank)) {
-            best = i;
+            best = (uint8_t)i;
             best_rank = rank;
         }
     }

@@ -210,8 +210,9 @@ void hr_replication_release_batches(struct hr_replication *replication)
             replication->lent[worker].batch = NULL;
         }
     }
-    if (replication->lent[replication->first_worker].batch == NULL && ++replication->first_worker == worker_count) {
-        replication->first_worker = 0;
+    if (replication->lent[replication->first_worker].batch == NULL) {
+        const uint32_t next = replication->first_worker + 1;
+        replication->first_worker = next == worker_count ? 0 : next;
     }
 }
 

@@ -675,6 +675,8 @@ static void write_value(struct writing w, enum hr_param param)
         break;
         HR_PARAM_LIST(X)
 #undef X
+    default:
+        break;
     }
 }
 

@@ -90,6 +90,7 @@ static void set_long(struct hr_head *head, uint8_t first, const struct form *for
         set(head, HR_KIND_EXT, bytes + 1, length, 0);
         return;
     case FIXED_EXT: /* 0xd4 to 0xd8: 1, 2, 4, 8, 16 bytes */
+        /* NOLINTNEXTLINE(clang-analyzer-core.BitwiseShift): only those first bytes have this kind */
         set(head, HR_KIND_EXT, bytes + 1, UINT32_C(1) << (first - 0xd4), 0);
         return;
     case NIL:

@@ -587,6 +587,7 @@ static enum hr_err open_data(struct lmdb_store *store, uint64_t map_bytes, bool 
  * the blocks are asked for beforehand, where the answer can be no. */
 static int reserve_readers(const struct lmdb_store *store)
 {
+    /* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): take_lock() has opened the folder */
     int fd = openat(store->dir_fd, READERS_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) {
         return errno;

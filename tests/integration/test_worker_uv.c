@@ -409,8 +409,9 @@ static ssize_t receive(struct client *client, int flags)
 {
     if (client->room - client->have < 65536) {
         client->room = 2 * client->room + 65536;
-        client->bytes = realloc(client->bytes, client->room);
-        assert_non_null(client->bytes);
+        void *grown = realloc(client->bytes, client->room);
+        assert_non_null(grown);
+        client->bytes = grown;
     }
     ssize_t got = recv(client->fd, client->bytes + client->have, client->room - client->have, flags);
     if (got < 0 && errno == ECONNRESET && client->may_be_reset) {

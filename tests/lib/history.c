@@ -84,8 +84,9 @@ uint64_t history_room(const struct history *history, const struct hr_rule *rule,
         return room_of(rule->capacity, quota_used(history, rule, at));
     case HR_CONCURRENCY:
         return room_of(rule->capacity, admitted_in(history, at - (hr_ns)rule->ttl_ns + 1, at));
+    default:
+        return 0;
     }
-    return 0;
 }
 
 bool history_is_untouched(const struct history *history, const struct hr_rule *rule, hr_ns at)
@@ -106,8 +107,9 @@ bool history_is_untouched(const struct history *history, const struct hr_rule *r
         return quota_used(history, rule, at) == 0;
     case HR_CONCURRENCY:
         return admitted_in(history, at - (hr_ns)rule->ttl_ns + 1, at) == 0;
+    default:
+        return false;
     }
-    return false;
 }
 
 /* ---- Side by side with the engine ---- */

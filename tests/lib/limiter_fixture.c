@@ -62,8 +62,9 @@ struct hr_rule any_rule(enum hr_algorithm algorithm, uint64_t n)
         return quota(n, HR_DAY, NULL);
     case HR_CONCURRENCY:
         return slots(n, SECONDS(100));
+    default:
+        return (struct hr_rule){.capacity = 0};
     }
-    return (struct hr_rule){.capacity = 0};
 }
 
 void fixture_open(struct fixture *fixture, struct hr_limiter_sizes sizes)

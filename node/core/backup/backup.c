@@ -112,6 +112,7 @@ static void reclaim(struct hr_node_state *node, struct hr_backup_step request, s
     request.generation = map_version(node, now.steady);
     request.data = HR_SPAN("");
     const struct hr_span message = hr_backup_step_encode(&request, node->backup->message);
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullPointerArithm): the table always holds this node */
     for (const struct hr_member *member = members->all; member < members->all + members->count; member++) {
         if (member->id != node->id && hr_member_is_near(members, member) && hr_member_is_live(member)) {
             hr_outbox_send(node->outbox, HR_PEER_MESSAGE_BACKUP, member->id, message);

@@ -47,8 +47,11 @@ static size_t ipv4_bytes(struct hr_span text)
 {
     size_t at = 0;
     for (unsigned group = 0; group < 4; group++) {
-        if (group > 0 && (at == text.bytes || text.at[at++] != '.')) {
-            return 0;
+        if (group > 0) {
+            if (at == text.bytes || text.at[at] != '.') {
+                return 0;
+            }
+            at++;
         }
         size_t start = at;
         while (at < text.bytes && at < start + 3 && isdigit((unsigned char)text.at[at])) {

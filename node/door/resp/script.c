@@ -117,7 +117,10 @@ static bool take_argument(struct reader *reader, struct hr_script *script)
         script->unpacks_argv = true;
         return take(reader, "(") && take(reader, "ARGV") && take(reader, ")");
     }
-    return script->count < HR_THROTTLE_ARGUMENTS_MAX && take_value(reader, &script->values[script->count++]);
+    if (script->count == HR_THROTTLE_ARGUMENTS_MAX) {
+        return false;
+    }
+    return take_value(reader, &script->values[script->count++]);
 }
 
 bool hr_script_read(struct hr_span text, struct hr_script *ret_script)

@@ -305,7 +305,7 @@ void hr_loose_peers_tick(struct hr_loose_peers *peers, const struct hr_cap_stand
         update_region(peers, region, now);
         weighted |= standing->weights[region] > 0 ? 1U << region : 0;
     }
-    peers->in_contact &= (uint8_t)~(standing->lost & ~peers->running); /* the wait after a start is not for these */
+    peers->in_contact &= (uint8_t)(~standing->lost | peers->running); /* the wait after a start is not for these */
     peers->side_hash = hash_side(peers, peers->in_contact & weighted);
     const uint32_t left_out = peers->stopped | with_other_contacts(peers, standing);
     struct hr_usage_side side = {.regions = (uint8_t)(peers->in_contact & ~left_out)};

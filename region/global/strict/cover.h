@@ -178,7 +178,7 @@ bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cov
 void hr_cover_move(struct hr_cover *cover, const struct hr_cap_context *context);
 
 /* Fills the record to send about a window slot (0 to HR_COVER_WINDOWS - 1). False if there is nothing to send. */
-bool hr_cover_next_record(struct hr_cover *cover, uint32_t window, uint32_t to, uint32_t message,
+bool hr_cover_next_record(struct hr_cover *cover, uint32_t place, uint32_t to, uint32_t message,
                           const struct hr_cap_context *context, struct hr_cover_record *ret_record);
 
 /* A window as the log stores it. */
@@ -202,7 +202,7 @@ struct hr_cover_snapshot {
 int64_t hr_cover_snapshot_balance(const struct hr_cover_snapshot *snapshot);
 
 /* Fills the snapshot to write. False if the window is unchanged, or a write of it is in flight. */
-bool hr_cover_next_write(struct hr_cover *cover, uint32_t window, struct hr_cover_snapshot *ret_snapshot);
+bool hr_cover_next_write(struct hr_cover *cover, uint32_t place, struct hr_cover_snapshot *ret_snapshot);
 
 /* For demotion: the window with its exact usage as the charge. False if the slot is unused. */
 bool hr_cover_export(struct hr_cover *cover, uint32_t place, struct hr_cover_snapshot *ret_snapshot);

@@ -1,5 +1,6 @@
 /* Real sockets on loopback: a client, the proxy, and a server that sends back what it gets. Times are held to their
  * lower bounds alone, which no slow machine can break. */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -375,7 +376,8 @@ static uint16_t listen_in_vain(int ret_sockets[FILLERS + 1])
     assert_int_equal(getsockname(ret_sockets[0], (struct sockaddr *)&at, &bytes), 0);
     for (int i = 1; i <= FILLERS; i++) {
         ret_sockets[i] = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-        (void)connect(ret_sockets[i], (const struct sockaddr *)&at, sizeof(at)); /* the first is taken, no more */
+        /* The first is taken, no more. */
+        assert_true(connect(ret_sockets[i], (const struct sockaddr *)&at, sizeof(at)) == 0 || errno == EINPROGRESS);
     }
     return ntohs(at.sin_port);
 }

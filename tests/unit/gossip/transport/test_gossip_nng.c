@@ -636,7 +636,7 @@ __attribute__((format(printf, 1, 2))) static bool run(const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(command, sizeof(command), format, args);
     va_end(args);
-    return system(command) == 0;
+    return system(command) == 0; /* NOLINT(bugprone-command-processor) */
 }
 
 static bool make_identity(struct identities *ids, unsigned ca, unsigned node)

@@ -155,12 +155,12 @@ static void a_text_that_does_not_fit_is_measured_and_nothing_is_written_behind_t
 static void promtool_has_no_remark(void **state)
 {
     (void)state;
-    if (system("command -v promtool >/dev/null") != 0) {
+    if (system("command -v promtool >/dev/null") != 0) { /* NOLINT(bugprone-command-processor) */
         print_message("skipped: promtool is not installed\n");
         skip();
     }
     char *text = write_text();
-    FILE *promtool = popen("promtool check metrics 2>&1", "w");
+    FILE *promtool = popen("promtool check metrics 2>&1", "w"); /* NOLINT(bugprone-command-processor) */
     assert_non_null(promtool);
     assert_int_equal(fwrite(text, 1, strlen(text), promtool), strlen(text));
     assert_int_equal(pclose(promtool), 0);
