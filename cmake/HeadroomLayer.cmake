@@ -37,6 +37,7 @@ endfunction()
 function(headroom_embed target name file)
   cmake_path(ABSOLUTE_PATH file NORMALIZE)
   file(CONFIGURE OUTPUT ${name}.c @ONLY CONTENT [[
+/* ccache's direct mode does not see the embedded file. The word __TIME__ turns that mode off. */
 #include <stddef.h>
 const unsigned char @name@[] = {
 #embed "@file@"
