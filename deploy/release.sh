@@ -1,7 +1,7 @@
 #!/bin/sh
 # release.sh [FOLDER]: writes the files of a release into FOLDER (build/dist), which must be new or empty: the tarball
 # and the Debian package of the static programs, the Python wheel, the npm tarball, the jar, the Helm chart, and
-# SHA256SUMS. It installs missing packages. It needs pip, npm and helm, and publishes nothing.
+# SHA256SUMS. It installs missing packages. It needs Python 3.15, npm, Maven and helm, and publishes nothing.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
 
@@ -19,8 +19,8 @@ out=$(CDPATH='' cd -- "${1:-$root/build/dist}" && pwd)
 [ -z "$(ls -A "$out")" ] || fail "$out is not empty"
 cd "$root"
 
+python=$(sh tests/python.sh)
 missing=
-python3 -m pip --version >/dev/null 2>&1 || missing=' pip'
 for tool in npm mvn helm; do
     command -v $tool >/dev/null || missing="$missing $tool"
 done
@@ -45,7 +45,7 @@ bash tests/quiet.sh cmake --build --preset static --target deb
 cp build/static/headroom-*.tar.gz* build/static/headroom_*.deb "$work/files"
 
 echo '[2/5] the wheel'
-python3 -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$work/files" ./clients/python
+"$python" -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$work/files" ./clients/python
 
 echo '[3/5] the npm tarball'
 tar -c -C clients --exclude node_modules --exclude dist node | tar -x -C "$work"

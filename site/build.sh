@@ -4,7 +4,7 @@
 # a browser would load from another host. It needs Python 3.15 with venv, and installs MkDocs into the user's cache.
 set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)"
-tools=$(python3 -B tests/lint/fetch.py pip site site/requirements.txt)
+tools=$("$(sh tests/python.sh)" -B tests/lint/fetch.py pip site site/requirements.txt)
 
 NO_MKDOCS_2_WARNING=1 "$tools/python" -B -m mkdocs build --config-file site/mkdocs.yml
 echo "The site is in build/site: open build/site/index.html"

@@ -11,6 +11,7 @@
 set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
 build=$(CDPATH='' cd -- "${1:?usage: run.sh BUILD}" && pwd)
+python=$(sh "$here/../python.sh")
 node=
 ran=0
 failed=0
@@ -108,14 +109,12 @@ has() {
 }
 
 run_spec() {
-    has spec python3 || return 0
-    client spec python3 -B "$here/spec_client.py" 127.0.0.1 "$port"
+    client spec "$python" -B "$here/spec_client.py" 127.0.0.1 "$port"
 }
 
 run_pynvim() {
-    has pynvim python3 || return 0
-    if ! quietly 120 python3 -m venv "$folder/venv"; then
-        skip pynvim "python3 makes no venv"
+    if ! quietly 120 "$python" -m venv "$folder/venv"; then
+        skip pynvim "Python makes no venv"
     elif ! quietly 120 "$folder/venv/bin/pip" install --quiet --disable-pip-version-check --require-hashes \
         -r "$here/pynvim.txt"; then
         skip pynvim "its packages cannot be had"

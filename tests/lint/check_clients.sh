@@ -25,7 +25,7 @@ for module in clients/go clients/go/headroomgrpc clients/go/headroomecho clients
     go run -C $module $staticcheck ./... || status=1
 done
 
-modules=$(python3 -B tests/lint/fetch.py npm lint-node clients/node)
+modules=$("$(sh tests/python.sh)" -B tests/lint/fetch.py npm lint-node clients/node)
 rm -rf $copy
 mkdir -p $copy
 ln -s "$modules" $copy/node_modules

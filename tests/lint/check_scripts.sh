@@ -8,7 +8,7 @@ cd "$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)"
 files() { sh tests/lint/files.sh "$@" | grep -vxFf tests/lint/unchecked.txt; }
 
 # The Python client is checked against the types of the packages that it and its example import.
-tools=$(python3 -B tests/lint/fetch.py pip linters tests/lint/requirements.txt \
+tools=$("$(sh tests/python.sh)" -B tests/lint/fetch.py pip linters tests/lint/requirements.txt \
     tests/interop/python_client/requirements.txt)
 
 status=0

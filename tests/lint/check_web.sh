@@ -10,7 +10,7 @@ command -v npm >/dev/null || {
     echo "check_web.sh needs npm: install Node.js 26 or later" >&2
     exit 1
 }
-modules=$(python3 -B tests/lint/fetch.py npm lint-web $pinned)
+modules=$("$(sh tests/python.sh)" -B tests/lint/fetch.py npm lint-web $pinned)
 rm -rf $tools
 mkdir -p $tools
 ln -s "$modules" $tools/node_modules

@@ -3,6 +3,7 @@
 # at its file and line, and nothing reported before it is planted.
 set -eu
 lint=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
+python=$(sh "$lint/../python.sh")
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 failures=0
@@ -194,9 +195,9 @@ make_ring() {
 }
 
 make_ring 4
-python3 "$lint/check_cycles.py" "$tree/build" || fail 'check_cycles.py on a cycle of four files'
+"$python" "$lint/check_cycles.py" "$tree/build" || fail 'check_cycles.py on a cycle of four files'
 make_ring 5
-if out=$(python3 "$lint/check_cycles.py" "$tree/build") || [ "${out#a call cycle of 5 files}" = "$out" ]; then
+if out=$("$python" "$lint/check_cycles.py" "$tree/build") || [ "${out#a call cycle of 5 files}" = "$out" ]; then
     fail "check_cycles.py on a cycle of five files: $out"
 fi
 make_ring 2
@@ -205,7 +206,7 @@ mkdir -p "$tree/build/$objects"
 cp "$tree"/build/base/CMakeFiles/hr_base.dir/f?.c.o "$tree/build/$objects"
 sed -i "s|]|,{\"command\": \"cc -o $objects/f1.c.o\"},{\"command\": \"cc -o $objects/f2.c.o\"}]|" \
     "$tree/build/compile_commands.json"
-if out=$(python3 "$lint/check_cycles.py" "$tree/build") || [ "${out#a call cycle of 2 files}" = "$out" ]; then
+if out=$("$python" "$lint/check_cycles.py" "$tree/build") || [ "${out#a call cycle of 2 files}" = "$out" ]; then
     fail "check_cycles.py on a cycle of two files of the simulator: $out"
 fi
 
@@ -219,7 +220,7 @@ expect_links() {
     *) printf '%b\n' "$2" ;;
     esac >"$tree/$1"
     status=0
-    out=$(python3 "$lint/check_links.py" "$tree") || status=$?
+    out=$("$python" "$lint/check_links.py" "$tree") || status=$?
     if [ "$out" != "${3:-}" ] || [ "$status" -ne $(($# - 2)) ]; then
         fail "check_links.py on $2: exit $status, $out"
     fi

@@ -4,7 +4,7 @@ set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
 out=${1:?usage: build.sh OUT}
 
-python3 -m venv "$out/venv"
+"$(sh "$here/../../../python.sh")" -m venv "$out/venv"
 "$out/venv/bin/pip" install --quiet --disable-pip-version-check --only-binary :all: \
     --constraint "$here/../../python_client/requirements.txt" \
     msgpack django fastapi flask gevent gunicorn packaging uvicorn websockets
