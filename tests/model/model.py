@@ -16,10 +16,14 @@ Not modelled: a dormant sliding log of 32 entries or more joins neighbouring one
 import bisect
 import copy
 import ipaddress
+import os
 import re
 from collections import deque, namedtuple
 from datetime import date, datetime, timedelta, timezone
-from zoneinfo import ZoneInfo
+from zoneinfo import ZoneInfo, reset_tzpath
+
+# The files that the product reads. Python may bring another release of tzdata.
+reset_tzpath([os.path.abspath(os.environ.get("TZDIR") or "/usr/share/zoneinfo")])
 
 ANSWER_MAX = 2**53 - 1
 TIME_NS_MAX = 9_000_000_000 * 10**9
