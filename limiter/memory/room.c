@@ -55,6 +55,13 @@ static uint32_t unoccupied(const struct hr_limiter *limiter, enum hr_pool pool)
                                     : hr_log_pool_available(&limiter->logs);
 }
 
+/* True if customers and receipts can take these units, and still leave half of the margin to fallback counters. */
+static bool leaves_half_of_margin(const struct hr_limiter *limiter, enum hr_pool pool, uint32_t units)
+{
+    const uint32_t margin = hr_pool_margin(hr_limiter_pool_use(limiter, pool).max);
+    return unoccupied(limiter, pool) + limiter->budget.held[pool][HR_ACCOUNT_FALLBACK] >= units + margin - margin / 2;
+}
+
 /* The last step of every claim. Customers and receipts leave half of the margin, so if nothing is unoccupied, fallback
  * counters have at least that much. */
 static bool vacate(struct hr_limiter *limiter, struct hr_eviction eviction, uint32_t units, struct hr_now now)
@@ -73,7 +80,8 @@ static bool vacate(struct hr_limiter *limiter, struct hr_eviction eviction, uint
 static bool permits_receipt(const struct hr_limiter *limiter, enum hr_pool pool)
 {
     const struct hr_pool_use use = hr_limiter_pool_use(limiter, pool);
-    return limiter->budget.held[pool][HR_ACCOUNT_RECEIPTS] < hr_pool_margin(use.max) / 2 || !hr_pool_is_tight(use);
+    const bool is_within_margin = limiter->budget.held[pool][HR_ACCOUNT_RECEIPTS] < hr_pool_margin(use.max) / 2;
+    return (is_within_margin && leaves_half_of_margin(limiter, pool, 1)) || !hr_pool_is_tight(use);
 }
 
 bool hr_room_permits_receipt(const struct hr_limiter *limiter, const struct hr_version *version)
@@ -137,7 +145,11 @@ static bool claim_for_customer(struct hr_limiter *limiter, struct hr_eviction ev
     if (account_of(limiter, version)->retention == HR_RETAIN_SPARE) {
         return is_plentiful(limiter, pool, units);
     }
-    return is_permitted(limiter, version, pool, HR_CLAIM_COPY) && free_up(limiter, eviction, units, limiter->now);
+    if (is_permitted(limiter, version, pool, HR_CLAIM_COPY) && free_up(limiter, eviction, units, limiter->now)) {
+        return true;
+    }
+    /* The store does not say which of its counters were receipts, so any of them may take the room of one. */
+    return limiter->changes.is_loading && has_margin(pool) && leaves_half_of_margin(limiter, pool, units);
 }
 
 bool hr_room_claim(struct hr_limiter *limiter, struct hr_id128 counter, const struct hr_version *version,

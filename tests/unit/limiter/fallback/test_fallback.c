@@ -10,6 +10,8 @@
 #include "limiter/fallback/fallback.h"
 #include "limiter/fallback/late_charge.h"
 #include "limiter/memory/accounts.h"
+#include "limiter/persist/range.h"
+#include "tests/lib/arrivals.h"
 #include "tests/lib/limiter_fixture.h"
 
 static struct fixture fixture;
@@ -265,12 +267,17 @@ static const char *select_user(uint32_t number)
     return text;
 }
 
+static void open_pool(enum hr_algorithm algorithm)
+{
+    fixture_open(&fixture, (struct hr_limiter_sizes){.counters_max = ROOM, .log_blocks_max = ROOM, .limits_max = 1});
+    load(any_rule(algorithm, 100));
+}
+
 /* Customers who have spent 40 of 100 fill the pool, as far as their limit may. Returns their number. */
 static uint32_t open_full(enum hr_algorithm algorithm)
 {
     uint32_t count = 0;
-    fixture_open(&fixture, (struct hr_limiter_sizes){.counters_max = ROOM, .log_blocks_max = ROOM, .limits_max = 1});
-    load(any_rule(algorithm, 100));
+    open_pool(algorithm);
     while (count < ROOM && fixture_try(&fixture, select_user(count), 40) == HR_OK) {
         count++;
     }
@@ -349,6 +356,44 @@ static void charges_wait_for_room_for_their_receipts(void **state)
     }
 }
 
+static void a_full_pool_of_quotas_fits_again_at_a_start_with_its_receipts(void **state)
+{
+    (void)state;
+    const struct hr_id128 ticket = {1, 1};
+    const uint32_t count = open_full(HR_QUOTA), receipts = hr_pool_margin(ROOM) / 2;
+    for (uint32_t i = 0; i < receipts; i++) {
+        (void)select_user(i);
+        book(1, charge_of(1));
+    }
+    struct fixture before = fixture;
+    open_pool(HR_QUOTA);
+
+    struct hr_range_cursor cursor;
+    struct hr_counter_snapshot snapshot;
+    struct hr_lease_snapshot lease;
+    enum hr_range_kind kind;
+    uint32_t restored = 0;
+    hr_range_cursor_init(&cursor, (struct hr_range){0, UINT64_MAX});
+    while ((kind = hr_limiter_range_next(before.limiter, &cursor, HR_RANGE_EXACT, before.now, &snapshot, &lease)) !=
+           HR_RANGE_END) {
+        if (kind == HR_RANGE_COUNTER) {
+            assert_int_equal(receive_counter(fixture.limiter, HR_FROM_STORE, &snapshot, 0, fixture.now), HR_OK);
+            restored++;
+        }
+    }
+    assert_int_equal(restored, count + receipts);
+
+    /* Further receipts stop in time to leave fallback counters their room. */
+    uint32_t booked = receipts;
+    do {
+        (void)select_user(booked++);
+    } while (hr_limiter_book_charge(fixture.limiter, counter, ticket, charge_of(1), fixture.now) == HR_OK);
+    assert_true(count + booked - 1 <= ROOM + receipts);
+    assert_true(take(with_copy, 1));
+    fixture_close(&before);
+    fixture_close(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -365,6 +410,7 @@ int main(void)
         cmocka_unit_test(a_full_pool_serves_everybody_and_keeps_what_is_spent),
         cmocka_unit_test(a_new_customer_takes_the_room_of_a_fallback_counter),
         cmocka_unit_test(charges_wait_for_room_for_their_receipts),
+        cmocka_unit_test(a_full_pool_of_quotas_fits_again_at_a_start_with_its_receipts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -191,7 +191,7 @@ static void what_has_no_limit_any_more_or_no_room_is_left_out(void **state)
     fixture_load(&small, &same, 1);
     for (int i = 0; i < 8; i++) {
         assert_int_equal(receive_counter(small.limiter, HR_FROM_STORE, &snapshots[i], 0, small.now),
-                         i < 4 ? HR_OK : HR_E_FULL);
+                         i < 4 + (int)hr_pool_margin(4) / 2 ? HR_OK : HR_E_FULL); /* the room of receipts too */
     }
     assert_int_equal(receive_counter(small.limiter, HR_FROM_STORE, &snapshots[0], 0, small.now),
                      HR_OK); /* it is there */
