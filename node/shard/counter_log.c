@@ -105,6 +105,15 @@ static void delete_old(struct hr_counter_log *log, struct hr_store_batch *batch)
     }
 }
 
+void hr_counter_log_begin_compaction(struct hr_counter_log *log)
+{
+    hr_assert(!log->is_compacting);
+    log->is_compacting = true;
+    log->compact_from = log->next;
+    log->bytes_before += log->bytes_since;
+    log->bytes_since = 0;
+}
+
 void hr_counter_log_compact(struct hr_counter_log *log, struct hr_limiter *limiter, struct hr_store_batch *batch)
 {
     uint64_t bytes = log->bytes_before + log->bytes_since;
@@ -114,10 +123,7 @@ void hr_counter_log_compact(struct hr_counter_log *log, struct hr_limiter *limit
     if (log->is_compacting || bytes < 2 * live_bytes(log, limiter) + HR_COUNTER_LOG_BYTES_MIN) {
         return;
     }
-    log->is_compacting = true;
-    log->compact_from = log->next;
-    log->bytes_before = bytes;
-    log->bytes_since = 0;
+    hr_counter_log_begin_compaction(log);
     hr_limiter_begin_refresh(limiter);
 }
 

@@ -433,6 +433,14 @@ enum hr_err hr_shard_restore_moved(struct hr_shard *shard, const struct hr_recor
     return restore_segment(shard, segment, true, elapsed_ns, now);
 }
 
+void hr_shard_discard_skipped(struct hr_shard *shard)
+{
+    if (shard->counts.restored_without_room > 0) {
+        hr_counter_log_begin_compaction(shard->log);
+        hr_limiter_range_own(shard->limiter, (struct hr_range){0, UINT64_MAX});
+    }
+}
+
 void hr_shard_restore_lease(struct hr_shard *shard, const struct hr_lease_snapshot *snapshot, int64_t elapsed_ns,
                             struct hr_now now)
 {

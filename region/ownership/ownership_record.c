@@ -327,13 +327,19 @@ enum hr_err hr_ownership_restore(struct hr_ownership *ownership, const struct hr
     return err;
 }
 
+bool hr_ownership_may_have_only_copy(const struct hr_ownership *ownership)
+{
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        if (hr_ownership_may_hold(ownership, p)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool hr_ownership_needs_former_room(const struct hr_ownership *ownership)
 {
-    bool needs = false;
-    for (uint32_t p = 0; p < HR_PARTITIONS && ownership->may_have_less_room; p++) {
-        needs |= hr_ownership_may_hold(ownership, p);
-    }
-    return needs;
+    return ownership->may_have_less_room && hr_ownership_may_have_only_copy(ownership);
 }
 
 void hr_ownership_saved(struct hr_ownership *ownership, uint64_t mark, bool is_stored, hr_ns now)

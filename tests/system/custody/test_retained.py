@@ -94,6 +94,13 @@ class Retained(case.Case):
         rows = [answer["limits"][0] for answer in quotas.ask_all(region.nodes[0], "usage", spent)]
         self.assertEqual({row.get("accuracy", "exact") for row in rows}, {"exact"})
 
+        # What was left out has gone from the store, or it would take the room of the node's own counters now.
+        quotas.await_stored(region.nodes)
+        node.kill()
+        node.start()
+        self.assertEqual(node.ask("status")["restored_without_room"], 0)
+        self.assert_recovered(region, spent)
+
     def assert_refused(self, region: cluster.Cluster, node: cluster.Node, setting: str) -> None:
         refused = subprocess.run([region.program, "--config", node.file], capture_output=True, text=True, check=False,
                                  timeout=cluster.START_S_MAX)
