@@ -134,9 +134,14 @@ static void keep_copy(const struct draft *draft)
     }
 }
 
+/* A standby that stays but is not eligible is merging, or has been out of contact, and so may lack the copy. The source
+ * takes its place: if the new owner dies, an heir without a copy would forfeit the strict shares. */
 static void begin_move(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
+    if (may_stand_by(draft->plan, assignment->standby) && !draft->plan->nodes[assignment->standby].is_eligible) {
+        assignment->standby = HR_NODE_NONE;
+    }
     assignment->source = assignment->owner;
     assignment->mode = HR_SOURCE_HOLDS;
     assignment->owner = draft->first;

@@ -63,6 +63,14 @@ class Transfers(unittest.TestCase):
     def test_a_region_is_upgraded_and_rolled_back(self) -> None:
         self.keeps_counts(FEW, "0s 10s downgrade eu\n16s 6s downgrade eu\n16s 1s pause eu on hand-over 1 sender")
 
+    def test_a_new_owner_crashes_while_the_standby_still_merges(self) -> None:
+        report = self.passes("--seed 107502345068365 --regions 2 --nodes 3 --lasts 50s --rps 100 --keys 1000 "
+                             "--flush 1s --workers 2 --route 100 --clocks right --quotas",
+                             "0s 20148ms downgrade eu-2\n0s 29301ms downgrade eu-1\n0s 24249ms downgrade eu-3\n"
+                             "16575ms 4585ms crash eu-2\n21160ms 2024ms crash eu on merge 45 receiver\n"
+                             "21160ms 2625ms crash eu on handover 5 receiver")
+        self.assertEqual(report["triggered"], 2)
+
     def test_a_wiped_store_counts_as_skipped(self) -> None:
         verdict = verdict_of(self.passes(FEW, "10s 5s lose-store eu-1"))
         self.assertEqual(verdict["checked"], 0)

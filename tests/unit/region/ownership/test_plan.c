@@ -1,4 +1,4 @@
-/* The plan beside a silent owner whose standby is leaving. */
+/* The plan's choice of a standby, beside a silent owner and when a move begins. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -50,11 +50,39 @@ static void a_standby_that_waits_to_merge_is_replaced(void **state)
     assert_int_equal(next.members[next.assignments[0].standby], current.members[OTHER]);
 }
 
+/* The owner leaves, so all its partitions move to the only eligible node. */
+static uint64_t standby_of_move(void)
+{
+    bool is_urgent;
+    plan.layout = HR_LAYOUT_SPREAD;
+    plan.nodes[OWNER].is_silent = plan.nodes[OWNER].is_eligible = false;
+    plan.nodes[OWNER].is_gone = true;
+    assert_true(hr_plan_next(&plan, &next, &is_urgent));
+    assert_int_equal(next.members[next.assignments[0].source], current.members[OWNER]);
+    assert_int_equal(next.members[next.assignments[0].owner], current.members[OTHER]);
+    return next.members[next.assignments[0].standby];
+}
+
+static void a_leaving_standby_keeps_its_copy_during_a_move(void **state)
+{
+    (void)state;
+    assert_int_equal(standby_of_move(), current.members[STANDBY]);
+}
+
+static void the_source_stands_by_in_place_of_a_node_that_is_merging(void **state)
+{
+    (void)state;
+    plan.nodes[STANDBY].is_gone = false; /* it waits no longer, and is not eligible yet */
+    assert_int_equal(standby_of_move(), current.members[OWNER]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(the_last_copy_stays_and_its_next_standby_is_named_once, open_plan),
         cmocka_unit_test_setup(a_standby_that_waits_to_merge_is_replaced, open_plan),
+        cmocka_unit_test_setup(a_leaving_standby_keeps_its_copy_during_a_move, open_plan),
+        cmocka_unit_test_setup(the_source_stands_by_in_place_of_a_node_that_is_merging, open_plan),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
