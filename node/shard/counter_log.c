@@ -107,7 +107,6 @@ static void delete_old(struct hr_counter_log *log, struct hr_store_batch *batch)
 
 void hr_counter_log_begin_compaction(struct hr_counter_log *log)
 {
-    hr_assert(!log->is_compacting);
     log->is_compacting = true;
     log->compact_from = log->next;
     log->bytes_before += log->bytes_since;

@@ -54,7 +54,8 @@ void hr_counter_log_close(struct hr_counter_log *log, struct hr_store_batch *bat
 /* Call on an empty batch. Adds as many deletes of obsolete segments as fit, and begins a compaction if one is due. */
 void hr_counter_log_compact(struct hr_counter_log *log, struct hr_limiter *limiter, struct hr_store_batch *batch);
 
-/* Begins a compaction whether or not one is due. The caller must have every live counter saved again. */
+/* Begins a compaction whether or not one is due, or begins the running one again.
+ * The caller must have every live counter saved again. */
 void hr_counter_log_begin_compaction(struct hr_counter_log *log);
 
 /* Call when the refresh has ended and all changes up to then are stored. */
