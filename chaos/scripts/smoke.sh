@@ -833,3 +833,8 @@ printf '%s\n' "10000 5554 reload-rename all" "17382 8327 reload-rekey eu-2" "281
     "31431 9503 put eu" "41209 7147 lose-region us" >"$folder/schedule"
 "$chaos" sim --seed 167784731091139 --regions 2 --nodes 2 --lasts 90s --rps 50 --keys 30 --flush 1000ms --workers 1 \
     --route 100 --clocks wrong --quotas --faults none --operator --schedule "$folder/schedule"
+
+# A region pays for one that retires and returns, and is then lost. That payment must count once.
+printf '%s\n' "10000 19937 retire us" "60428 6368 put all" "68913 2823 lose-region eu" >"$folder/schedule"
+"$chaos" sim --seed 107502345068119 --regions 2 --nodes 2 --lasts 120s --rps 30 --keys 30 --flush 100ms --workers 2 \
+    --route 100 --clocks right --layout single-owner --quotas --faults none --operator --schedule "$folder/schedule"

@@ -542,15 +542,20 @@ int64_t hr_cover_snapshot_balance(const struct hr_cover_snapshot *snapshot)
 
 /* The part of a peer's reported usage that came from its base share. That excludes what it has lent to this region, and
  * of all that it owns, what this region has lent to it. The rest came from loans, which their lenders count if the peer
- * is lost. A report from before the peer lowered to this epoch may be about another share. */
+ * is lost. A report from before the peer lowered to this epoch may be about another share.
+ *
+ * The peer reports what it has lent under earlier boots as spent (hr_cover_spent). Here that is a loan like any other.
+ */
 static int64_t spent_of_base_share(const struct hr_cover *cover, const struct hr_cover_row *row, int64_t base_share)
 {
+    const int64_t earlier = row->usage.is_known ? hr_max(0, row->in_base - row->out_base) : 0;
+    const int64_t spent = row->usage.spent - earlier, in = row->in + earlier;
     int64_t most = base_share;
     if (row->usage.is_known && row->low >= cover->epoch) {
-        int64_t owns = row->usage.spent + row->usage.kept + hr_max(0, row->spare);
-        most = hr_min(base_share - hr_max(0, row->in - row->out), owns - hr_max(0, row->received - row->in));
+        int64_t owns = spent + row->usage.kept + hr_max(0, row->spare);
+        most = hr_min(base_share - hr_max(0, in - row->out), owns - hr_max(0, row->received - in));
     }
-    return hr_max(0, hr_min(row->usage.spent, most));
+    return hr_max(0, hr_min(spent, most));
 }
 
 static void take_snapshot(const struct hr_cover *cover, const struct hr_cover_window *window,

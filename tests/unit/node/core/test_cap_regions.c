@@ -435,6 +435,39 @@ static void a_loan_that_a_lost_region_has_reported_as_spent_counts_once(void **s
     close_world(world);
 }
 
+static void restart_ap(struct world *world, const uint32_t weights[REGIONS])
+{
+    restart(world, AP * NODES_EACH, weights);
+    restart(world, AP * NODES_EACH + 1, weights);
+}
+
+/* It pays for the usage of a region that retires, and has new rows when that region returns. From then on it reports
+ * the payment as spent, while the other region still has it as a loan. */
+static void what_a_lost_region_had_lent_under_an_earlier_boot_counts_once(void **state)
+{
+    (void)state;
+    struct world *world = open_regions(24, WEIGHTS(1, 1, ABSENT));
+    must_charge(world, EU, 5, 100);
+    roll(world, WEIGHTS(1, 0, ABSENT));
+    await_adoption(world);
+    stop_region(world, EU);
+    restart_ap(world, WEIGHTS(1, ABSENT, ABSENT));
+    must_charge(world, AP, 5, 1);
+    restart_ap(world, WEIGHTS(1, 0, ABSENT));
+    must_charge(world, AP, 5, 59); /* more than its next base share allows, so it will report */
+    start_region(world, EU, WEIGHTS(1, 0, ABSENT));
+    restart_ap(world, WEIGHTS(1, 1, ABSENT));
+    restart(world, EU * NODES_EACH, WEIGHTS(1, 1, ABSENT));
+    restart(world, EU * NODES_EACH + 1, WEIGHTS(1, 1, ABSENT));
+    await_adoption(world);
+    must_charge(world, EU, 5, 100); /* it takes back most of what the other has borrowed since */
+    idle(world, 30000);
+    assert_exact(world);
+    lose_ap(world);
+    assert_int_equal(held(world, QUOTA, 5), TOTAL - spent[5]);
+    close_world(world);
+}
+
 struct other_set {
     struct hr_limit limits[2];
     struct hr_limit_set set;
@@ -1388,6 +1421,7 @@ int main(void)
         cmocka_unit_test(one_request_can_spend_most_of_what_is_left),
         cmocka_unit_test(what_a_lost_region_has_reported_stays_spent),
         cmocka_unit_test(a_loan_that_a_lost_region_has_reported_as_spent_counts_once),
+        cmocka_unit_test(what_a_lost_region_had_lent_under_an_earlier_boot_counts_once),
         cmocka_unit_test(a_large_request_is_served_while_other_regions_are_busy),
         cmocka_unit_test(units_in_transit_do_not_count_as_spent),
         cmocka_unit_test(a_moving_share_is_worth_a_short_wait),
