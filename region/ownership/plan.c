@@ -134,12 +134,14 @@ static void keep_copy(const struct draft *draft)
     }
 }
 
-/* A standby that stays but is not eligible is merging, or has been out of contact, and so may lack the copy. The source
- * takes its place: if the new owner dies, an heir without a copy would forfeit the strict shares. */
+/* A standby that is not eligible because it is recovering may lack the copy. The source takes its place: if the new
+ * owner dies, an heir without a copy would forfeit the strict shares. */
 static void begin_move(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
-    if (may_stand_by(draft->plan, assignment->standby) && !draft->plan->nodes[assignment->standby].is_eligible) {
+    const struct hr_plan_node *nodes = draft->plan->nodes;
+    const uint8_t standby = assignment->standby;
+    if (may_stand_by(draft->plan, standby) && nodes[standby].is_recovering && !nodes[standby].is_eligible) {
         assignment->standby = HR_NODE_NONE;
     }
     assignment->source = assignment->owner;
@@ -487,7 +489,7 @@ static bool is_same_node(const struct hr_plan_node *a, const struct hr_plan_node
     return a->candidate.id == b->candidate.id && a->candidate.host == b->candidate.host &&
            a->candidate.weight == b->candidate.weight && a->is_eligible == b->is_eligible && a->is_dead == b->is_dead &&
            a->is_gone == b->is_gone && a->is_silent == b->is_silent && a->is_waiting == b->is_waiting &&
-           a->store == b->store;
+           a->is_recovering == b->is_recovering && a->store == b->store;
 }
 
 /* True if nothing has changed since the last plan that found nothing to do, which is the usual case. */

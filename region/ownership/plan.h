@@ -25,6 +25,7 @@
 struct hr_plan_node {
     struct hr_candidate candidate; /* its id, host and weight */
     bool is_eligible;              /* may be given partitions */
+    bool is_recovering;            /* has counters to merge, and meanwhile gets no full copy */
     bool is_waiting;               /* waits to merge (recovery.h): if not eligible, the standby of last resort */
     bool is_dead;                  /* unheard by a majority for longer than an ownership lease: it loses its roles */
     bool is_evicted;               /* it was evicted, and no majority has heard it since */

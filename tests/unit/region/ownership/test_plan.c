@@ -72,8 +72,16 @@ static void a_leaving_standby_keeps_its_copy_during_a_move(void **state)
 static void the_source_stands_by_in_place_of_a_node_that_is_merging(void **state)
 {
     (void)state;
-    plan.nodes[STANDBY].is_gone = false; /* it waits no longer, and is not eligible yet */
+    plan.nodes[STANDBY].is_gone = false;
+    plan.nodes[STANDBY].is_recovering = true;
     assert_int_equal(standby_of_move(), current.members[OWNER]);
+}
+
+static void a_standby_that_is_only_newly_in_contact_keeps_its_copy(void **state)
+{
+    (void)state;
+    plan.nodes[STANDBY].is_gone = false;
+    assert_int_equal(standby_of_move(), current.members[STANDBY]);
 }
 
 int main(void)
@@ -83,6 +91,7 @@ int main(void)
         cmocka_unit_test_setup(a_standby_that_waits_to_merge_is_replaced, open_plan),
         cmocka_unit_test_setup(a_leaving_standby_keeps_its_copy_during_a_move, open_plan),
         cmocka_unit_test_setup(the_source_stands_by_in_place_of_a_node_that_is_merging, open_plan),
+        cmocka_unit_test_setup(a_standby_that_is_only_newly_in_contact_keeps_its_copy, open_plan),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
