@@ -310,6 +310,7 @@ static void restart_row(struct hr_cover_window *window, struct hr_cover_row *row
     row->in_base += row->in;
     row->out_base += row->out;
     row->in = row->out = row->out_durable = row->out_writing = row->received = 0;
+    row->reports_bases = false;
 }
 
 /* Takes a boot number above the one that a peer knows, since the peer ignores lower ones and the nodes of a region
@@ -460,6 +461,7 @@ bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cov
         row->spare = record->spare;
         row->demand = record->demand;
         row->usage = record->usage;
+        row->reports_bases = record->usage.is_known && record->known_boot == window->boot;
     }
     row->is_owed |= record->asks || record->known_boot != window->boot;
     /* A peer that is still lowering for a later epoch may have skipped this one. */
@@ -548,7 +550,7 @@ int64_t hr_cover_snapshot_balance(const struct hr_cover_snapshot *snapshot)
  */
 static int64_t spent_of_base_share(const struct hr_cover *cover, const struct hr_cover_row *row, int64_t base_share)
 {
-    const int64_t earlier = row->usage.is_known ? hr_max(0, row->in_base - row->out_base) : 0;
+    const int64_t earlier = row->reports_bases ? hr_max(0, row->in_base - row->out_base) : 0;
     const int64_t spent = row->usage.spent - earlier, in = row->in + earlier;
     int64_t most = base_share;
     if (row->usage.is_known && row->low >= cover->epoch) {

@@ -107,6 +107,7 @@ struct hr_cover_row {
     uint32_t boots;   /* the link's count at that time */
     hr_ns sent_at;
     bool is_owed;
+    bool reports_bases; /* `usage` is from after the last change of a boot, so it counts in_base as spent */
 };
 
 struct hr_cover_window {

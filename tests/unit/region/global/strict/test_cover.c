@@ -83,6 +83,29 @@ static void a_boot_below_the_one_that_a_peer_knows_is_raised(void **state)
     assert_int_equal(permission_after(&cover, raised, 7), 527);
 }
 
+/* What region 0 would store as spent by region 1, after this report. */
+static int64_t stored_after(struct hr_cover *cover, uint64_t known_boot, int64_t spent, uint32_t message)
+{
+    const struct hr_cover_record record = {
+        .label = 1, .boot = 1, .known_boot = known_boot, .usage = {true, spent}, .epoch = 2, .low = 2};
+    struct hr_cover_snapshot snapshot;
+    (void)hr_cover_receive(cover, 1, &record, message);
+    assert_true(hr_cover_export(cover, hr_cover_place(1), &snapshot));
+    return snapshot.rows[1].spent;
+}
+
+/* Region 1 has used 100 units and lent 20. It reports the loan as spent only once it knows region 0's new boot. */
+static void a_peers_stored_usage_is_the_same_before_and_after_it_learns_of_a_new_boot(void **state)
+{
+    (void)state;
+    struct hr_escrow escrow;
+    struct hr_cover cover;
+    begin_boot(&cover, &escrow, 5);
+    assert_int_equal(permission_after(&cover, 5, 20), 520);
+    assert_int_equal(stored_after(&cover, 90, 100, 2), 100);
+    assert_int_equal(stored_after(&cover, cover.windows[hr_cover_place(1)].boot, 120, 3), 100);
+}
+
 /* Region 0 had borrowed 70 units and repaid 30, before it dropped its rows. */
 static void a_region_that_relearns_a_loan_also_relearns_what_it_repaid(void **state)
 {
@@ -402,6 +425,7 @@ int main(void)
         cmocka_unit_test(a_region_with_nothing_to_spare_has_spent_its_share),
         cmocka_unit_test(a_share_that_is_changing_regions_is_not_spent),
         cmocka_unit_test(a_boot_below_the_one_that_a_peer_knows_is_raised),
+        cmocka_unit_test(a_peers_stored_usage_is_the_same_before_and_after_it_learns_of_a_new_boot),
         cmocka_unit_test(a_region_that_relearns_a_loan_also_relearns_what_it_repaid),
         cmocka_unit_test(a_loan_that_a_backup_has_restored_is_not_subtracted_again),
         cmocka_unit_test(two_owners_that_raise_their_boots_do_not_share_a_loan),
