@@ -86,8 +86,12 @@ static void a_boot_below_the_one_that_a_peer_knows_is_raised(void **state)
 /* What region 0 would store as spent by region 1, after this report. */
 static int64_t stored_after(struct hr_cover *cover, uint64_t known_boot, int64_t spent, uint32_t message)
 {
-    const struct hr_cover_record record = {
-        .label = 1, .boot = 1, .known_boot = known_boot, .usage = {true, spent}, .epoch = 2, .low = 2};
+    const struct hr_cover_record record = {.label = 1,
+                                           .boot = 1,
+                                           .known_boot = known_boot,
+                                           .usage = {.is_known = true, .spent = spent},
+                                           .epoch = 2,
+                                           .low = 2};
     struct hr_cover_snapshot snapshot;
     (void)hr_cover_receive(cover, 1, &record, message);
     assert_true(hr_cover_export(cover, hr_cover_place(1), &snapshot));
