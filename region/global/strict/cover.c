@@ -313,13 +313,18 @@ static void restart_row(struct hr_cover_window *window, struct hr_cover_row *row
     row->reports_bases = false;
 }
 
+uint64_t hr_cover_boot_after(uint64_t known, uint64_t own_boot)
+{
+    return known + 1 + own_boot % BOOT_STEPS;
+}
+
 /* Takes a boot number above the one that a peer knows, since the peer ignores lower ones and the nodes of a region
  * cannot number their boots in order. This is safe because only the owner gets here, so the known boot has ended. The
  * step depends on the owner's own boot: otherwise two successive owners could take the same number, and both receive
  * the loans that were sent to it. */
 static void overtake_boot(const struct hr_cover *cover, struct hr_cover_window *window, uint64_t known_boot)
 {
-    window->boot = known_boot + 1 + cover->boot % BOOT_STEPS;
+    window->boot = hr_cover_boot_after(known_boot, cover->boot);
     window->is_dirty = true;
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         if (k != cover->self) {

@@ -87,34 +87,60 @@ static int64_t add_units(int64_t a, int64_t b)
     return hr_min(a + b, UNITS_MAX);
 }
 
-/* Adds a removed region's row to `sum`. The sum takes that row's boot and transfers, so that they can be recognized if
- * the region returns; the earlier ones move into the bases. */
-static void add_row(struct hr_cover_snapshot_row *sum, const struct hr_cover_snapshot_row *row)
+static bool has_transfers(const struct hr_cover_snapshot_row *row)
 {
-    if (row->boot != 0 || row->out + row->out_base + row->in + row->in_base != 0) {
-        *sum = (struct hr_cover_snapshot_row){
-            .boot = row->boot,
-            .out = row->out,
-            .out_base = add_units(row->out_base, sum->out + sum->out_base),
-            .in = row->in,
-            .in_base = add_units(row->in_base, sum->in + sum->in_base),
-            .spent = row->spent,
-        };
+    return row->out + row->out_base + row->in + row->in_base != 0;
+}
+
+/* Adds all transfers of `row` to those of earlier boots in `sum`. */
+static void add_to_bases(struct hr_cover_snapshot_row *sum, const struct hr_cover_snapshot_row *row)
+{
+    sum->out_base = add_units(sum->out_base, row->out + row->out_base);
+    sum->in_base = add_units(sum->in_base, row->in + row->in_base);
+}
+
+/* Under a new boot the window ignores what peers report of their earlier transfers. The boot follows from the
+ * snapshot, so that the owner, its standby and their stores all arrive at the same one. */
+static void take_new_boot(struct hr_cover_snapshot *snapshot, uint32_t self)
+{
+    snapshot->boot = hr_cover_boot_after(snapshot->boot, snapshot->boot);
+    for (uint32_t k = 0; k < snapshot->count; k++) {
+        struct hr_cover_snapshot_row *row = &snapshot->rows[k];
+        row->out_base = add_units(row->out_base, row->out);
+        row->in_base = add_units(row->in_base, row->in);
+        row->out = row->in = 0;
     }
+    snapshot->rows[self].boot = snapshot->boot; /* not 0, as after a restore, and no peer's */
 }
 
 void hr_cap_snapshot_renumber(struct hr_cover_snapshot *snapshot, const struct hr_cap_tags *from,
                               const struct hr_cap_tags *to, uint32_t self)
 {
     struct hr_cover_snapshot_row rows[HR_REGIONS_MAX] = {{0}};
+    const struct hr_cover_snapshot_row *removed[HR_REGIONS_MAX];
+    uint32_t removed_count = 0;
     for (uint32_t k = 0; k < snapshot->count; k++) {
-        uint32_t number = k < from->count ? hr_cap_tags_find(to, from->of[k]) : to->count;
-        if (number < to->count || !hr_defect(REMOVED_FORGOTTEN)) {
-            add_row(&rows[number < to->count ? number : self], &snapshot->rows[k]);
+        const uint32_t number = k < from->count ? hr_cap_tags_find(to, from->of[k]) : to->count;
+        if (number < to->count) {
+            rows[number] = snapshot->rows[k];
+        } else if (has_transfers(&snapshot->rows[k]) && !hr_defect(REMOVED_FORGOTTEN)) {
+            removed[removed_count++] = &snapshot->rows[k];
+        }
+    }
+    bool is_shared = false;
+    for (uint32_t i = 0; i < removed_count; i++) {
+        if (has_transfers(&rows[self])) {
+            add_to_bases(&rows[self], removed[i]);
+            is_shared = true;
+        } else {
+            rows[self] = *removed[i];
         }
     }
     memcpy(snapshot->rows, rows, sizeof(rows));
     snapshot->count = snapshot->count == 0 ? 0 : to->count;
+    if (is_shared) {
+        take_new_boot(snapshot, self);
+    }
 }
 
 size_t hr_cap_receipts_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX])

@@ -26,7 +26,8 @@ HR_MUST enum hr_err hr_cap_snapshot_decode(struct hr_span bytes, struct hr_caps_
                                            struct hr_cap_tags *ret_tags);
 
 /* Renumbers the rows from one list of regions to another. Those of regions that `to` lacks go into the row of `self`.
- */
+ * If that row then holds the transfers with one region only, the region gets it back when it is added again
+ * (hr_cover_receive). A sum of several cannot be divided again, so the window then takes a new boot. */
 void hr_cap_snapshot_renumber(struct hr_cover_snapshot *snapshot, const struct hr_cap_tags *from,
                               const struct hr_cap_tags *to, uint32_t self);
 

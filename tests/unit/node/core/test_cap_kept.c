@@ -167,6 +167,44 @@ static void no_shorter_or_longer_snapshot_is_read(void **state)
                      HR_E_CORRUPT);
 }
 
+/* The window of the region tagged 1, which has exchanged units with those tagged 2 to 4. */
+static const struct hr_cover_snapshot four_regions = {
+    .boot = 100,
+    .count = 4,
+    .rows = {[1] = {.boot = 200, .out = 1, .in = 20},
+             [2] = {.boot = 300, .out = 3, .in = 40, .in_base = 500},
+             [3] = {.boot = 400, .out = 6000, .in = 7}},
+};
+static const struct hr_cap_tags all_four = {4, {1, 2, 3, 4}}, first_three = {3, {1, 2, 3}}, first_two = {2, {1, 2}};
+
+static void one_removed_region_keeps_its_row(void **state)
+{
+    (void)state;
+    struct hr_cover_snapshot window = four_regions;
+    hr_cap_snapshot_renumber(&window, &all_four, &first_three, 0);
+    assert_int_equal(window.boot, four_regions.boot);
+    assert_memory_equal(&window.rows[0], &four_regions.rows[3], sizeof(window.rows[0]));
+    assert_memory_equal(&window.rows[1], &four_regions.rows[1], 2 * sizeof(window.rows[0]));
+}
+
+static void a_second_removed_region_ends_the_boot(void **state)
+{
+    (void)state;
+    struct hr_cover_snapshot in_turn = four_regions, at_once = four_regions;
+    hr_cap_snapshot_renumber(&in_turn, &all_four, &first_three, 0);
+    hr_cap_snapshot_renumber(&in_turn, &first_three, &first_two, 0);
+    hr_cap_snapshot_renumber(&at_once, &all_four, &first_two, 0);
+    assert_true(in_turn.boot > four_regions.boot);
+    assert_int_equal(hr_cover_snapshot_balance(&in_turn), hr_cover_snapshot_balance(&four_regions));
+    const struct hr_cover_snapshot_row rows[] = {{.boot = in_turn.boot, .out_base = 6003, .in_base = 547},
+                                                 {.boot = 200, .out_base = 1, .in_base = 20}};
+    assert_memory_equal(in_turn.rows, rows, sizeof(rows));
+    assert_memory_equal(at_once.rows, rows, sizeof(rows));
+    hr_cap_snapshot_renumber(&in_turn, &first_two, &all_four, 0);
+    hr_cap_snapshot_renumber(&in_turn, &all_four, &first_two, 0);
+    assert_int_equal(in_turn.boot, at_once.boot); /* a pass through a node with the old regions changes nothing */
+}
+
 static void a_floor_is_these_bytes_and_no_others(void **state)
 {
     (void)state;
@@ -258,6 +296,8 @@ int main(void)
         cmocka_unit_test(no_shorter_or_longer_snapshot_is_read),
         cmocka_unit_test(an_snapshot_takes_the_place_of_the_one_before),
         cmocka_unit_test(a_full_ledger_refuses_new_counters_and_still_takes_copies),
+        cmocka_unit_test(one_removed_region_keeps_its_row),
+        cmocka_unit_test(a_second_removed_region_ends_the_boot),
         cmocka_unit_test(a_floor_is_these_bytes_and_no_others),
         cmocka_unit_test(a_partitions_snapshots_end_together),
     };

@@ -340,6 +340,45 @@ static void the_others_inherit_the_share_of_a_lost_region(void **state)
     close_world(world);
 }
 
+/* Both others pay for the usage of the region that retires, so it returns one payment. Its counters are idle from its
+ * return until the second removal, and afterwards it reports that returned payment again. */
+static void a_loan_arrives_once_after_a_return_and_a_second_removal(void **state)
+{
+    (void)state;
+    struct world *world = open_regions(4, WEIGHTS(1, 1, 1));
+    for (uint32_t customer = 4; customer < 10; customer++) {
+        must_charge(world, AP, customer, 20);
+    }
+    roll(world, WEIGHTS(0, 1, 1));
+    await_adoption(world);
+    stop_region(world, AP);
+    world->setting.weights[AP] = ABSENT;
+    roll(world, WEIGHTS(ABSENT, 1, 1));
+    idle(world, 60000);
+    roll(world, WEIGHTS(0, 1, 1));
+    start_region(world, AP, WEIGHTS(0, 1, 1));
+    roll(world, WEIGHTS(1, 1, 1));
+    await_adoption(world);
+    assert_exact(world);
+
+    end_boot(world, US * NODES_EACH, false);
+    end_boot(world, US * NODES_EACH + 1, false);
+    struct hr_cap_keeper *keeper = hr_core_caps(world->cluster.cores[2]);
+    assert_int_equal(hr_cap_keeper_remove_region(keeper, HR_SPAN("us"), cluster_now(&world->cluster, 2)), HR_OK);
+    await_adoption(world);
+    world->setting.weights[US] = ABSENT;
+    for (uint32_t index = 0; index < US * NODES_EACH; index++) {
+        restart(world, index, WEIGHTS(1, 1, ABSENT));
+    }
+    for (uint32_t customer = 4; customer < 10; customer++) {
+        const uint64_t before = held(world, QUOTA, customer), cost = held_in(world, EU, QUOTA, customer);
+        must_charge(world, EU, customer, cost); /* so it asks for a loan */
+        idle(world, 10000);
+        assert_int_equal(held(world, QUOTA, customer), before - cost);
+    }
+    close_world(world);
+}
+
 /* Asks a node as `region remove ap --lost` does. Returns its refusal, or "". */
 static const char *ask_to_remove_ap(struct world *world, uint32_t index)
 {
@@ -1408,6 +1447,7 @@ int main(void)
         cmocka_unit_test(a_region_that_is_lost_with_a_change_of_its_own_leaves_its_share),
         cmocka_unit_test(a_raise_on_one_node_does_not_take_effect_by_its_restart),
         cmocka_unit_test(the_others_inherit_the_share_of_a_lost_region),
+        cmocka_unit_test(a_loan_arrives_once_after_a_return_and_a_second_removal),
         cmocka_unit_test(a_region_is_not_removed_while_one_of_its_nodes_runs),
         cmocka_unit_test(a_typo_in_one_region_is_reported_and_undone),
         cmocka_unit_test(usage_above_a_lowered_quota_does_not_hold_up_new_weights),
