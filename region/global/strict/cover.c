@@ -458,8 +458,9 @@ bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cov
     bool is_richer = take_rows(cover, window, row, record);
     if (is_richer) {
         cover->back_off = 0;
-        /* A sender that returns units may not be there to report them again. */
-        window->is_dirty |= cover->rule->weights[from] == 0 || row->out > 0;
+        /* A sender that returns units may not be there to report them again. And if the own row is in use, a new boot
+         * does not receive them again (has_exact_bases). */
+        window->is_dirty |= cover->rule->weights[from] == 0 || row->out > 0 || !is_own_row_empty(cover, window);
     }
     if (message > row->report) {
         row->report = message;

@@ -69,7 +69,7 @@ struct hr_cover_when {
 /* The reserve, at that time, of a region that has spent nothing. */
 int64_t hr_cover_reserve_of(const struct hr_cover_rule *rule, int64_t base_share, const struct hr_cover_when *when);
 
-/* A boot number above `known`. Two nodes get different ones if their own boots differ. */
+/* A boot number above `known`. Two nodes with different boots of their own almost always get different ones. */
 uint64_t hr_cover_boot_after(uint64_t known, uint64_t own_boot);
 
 /* What a region reports about its use of a window. */

@@ -99,46 +99,53 @@ static void add_to_bases(struct hr_cover_snapshot_row *sum, const struct hr_cove
     sum->in_base = add_units(sum->in_base, row->in + row->in_base);
 }
 
-/* Under a new boot the window ignores what peers report of their earlier transfers. The boot follows from the
- * snapshot, so that the owner, its standby and their stores all arrive at the same one. */
+uint64_t hr_cap_boot_after_removal(uint64_t boot)
+{
+    return hr_cover_boot_after(boot, boot);
+}
+
+/* Under a new boot the window ignores what peers report of their earlier transfers. The own row gets a boot that is no
+ * peer's, and is not 0, which would mean that the row is from a restore (cap_backup.c). */
 static void take_new_boot(struct hr_cover_snapshot *snapshot, uint32_t self)
 {
-    snapshot->boot = hr_cover_boot_after(snapshot->boot, snapshot->boot);
+    snapshot->boot = hr_cap_boot_after_removal(snapshot->boot);
     for (uint32_t k = 0; k < snapshot->count; k++) {
         struct hr_cover_snapshot_row *row = &snapshot->rows[k];
         row->out_base = add_units(row->out_base, row->out);
         row->in_base = add_units(row->in_base, row->in);
         row->out = row->in = 0;
     }
-    snapshot->rows[self].boot = snapshot->boot; /* not 0, as after a restore, and no peer's */
+    if (snapshot->rows[self].boot < HR_CAP_BOOT_RETURNED) {
+        snapshot->rows[self].boot = snapshot->boot;
+    }
 }
 
 void hr_cap_snapshot_renumber(struct hr_cover_snapshot *snapshot, const struct hr_cap_tags *from,
                               const struct hr_cap_tags *to, uint32_t self)
 {
-    struct hr_cover_snapshot_row rows[HR_REGIONS_MAX] = {{0}};
+    struct hr_cover_snapshot_row rows[HR_REGIONS_MAX] = {{0}}, *own = &rows[self];
     const struct hr_cover_snapshot_row *removed[HR_REGIONS_MAX];
     uint32_t removed_count = 0;
     for (uint32_t k = 0; k < snapshot->count; k++) {
         const uint32_t number = k < from->count ? hr_cap_tags_find(to, from->of[k]) : to->count;
         if (number < to->count) {
             rows[number] = snapshot->rows[k];
-        } else if (has_transfers(&snapshot->rows[k]) && !hr_defect(REMOVED_FORGOTTEN)) {
+        } else if (!hr_defect(REMOVED_FORGOTTEN)) {
             removed[removed_count++] = &snapshot->rows[k];
         }
     }
-    bool is_shared = false;
+    bool is_sum = false;
     for (uint32_t i = 0; i < removed_count; i++) {
-        if (has_transfers(&rows[self])) {
-            add_to_bases(&rows[self], removed[i]);
-            is_shared = true;
-        } else {
-            rows[self] = *removed[i];
+        if (!has_transfers(own) && own->boot < HR_CAP_BOOT_RETURNED) {
+            *own = *removed[i];
+        } else if (has_transfers(removed[i])) {
+            add_to_bases(own, removed[i]);
+            is_sum = true;
         }
     }
     memcpy(snapshot->rows, rows, sizeof(rows));
     snapshot->count = snapshot->count == 0 ? 0 : to->count;
-    if (is_shared) {
+    if (is_sum) {
         take_new_boot(snapshot, self);
     }
 }

@@ -31,6 +31,9 @@ HR_MUST enum hr_err hr_cap_snapshot_decode(struct hr_span bytes, struct hr_caps_
 void hr_cap_snapshot_renumber(struct hr_cover_snapshot *snapshot, const struct hr_cap_tags *from,
                               const struct hr_cap_tags *to, uint32_t self);
 
+/* That new boot. It follows from the old one, so the owner and its standby take the same. */
+uint64_t hr_cap_boot_after_removal(uint64_t boot);
+
 /* Receipts follow the snapshot of a window whose units have moved: HR_CAP_RECEIPTS_TAG 1, id 16, limit 4, label 8, boot
  * 8, spent elsewhere 8, kept elsewhere 8, count 1; then for each region boot 8, in 8. After named rows the count is 0.
  * From protocol level 4 a byte of 1 follows if is_sending. Errors as above. */

@@ -84,14 +84,16 @@ static struct hr_cap_entry *put_floor(struct hr_cap_keeper *keeper, const struct
     return entry;
 }
 
-/* Receipts may be older than the snapshot. They apply only if both boots match. */
+/* Receipts may be older than the snapshot. They apply only if both boots match, or if they have no rows and
+ * hr_cap_snapshot_renumber has just replaced their boot. */
 static void add_receipts(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
                          const struct hr_cover_snapshot *receipts)
 {
     struct hr_caps_write write;
     struct hr_cover_snapshot *snapshot = &write.snapshot;
     write_of(keeper, entry, &write);
-    if (snapshot->label != receipts->label || snapshot->boot != receipts->boot) {
+    const bool is_renumbered = receipts->count == 0 && snapshot->boot == hr_cap_boot_after_removal(receipts->boot);
+    if (snapshot->label != receipts->label || (snapshot->boot != receipts->boot && !is_renumbered)) {
         return;
     }
     for (uint32_t k = 0; k < receipts->count; k++) {

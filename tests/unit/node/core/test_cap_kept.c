@@ -205,6 +205,17 @@ static void a_second_removed_region_ends_the_boot(void **state)
     assert_int_equal(in_turn.boot, at_once.boot); /* a pass through a node with the old regions changes nothing */
 }
 
+static void a_removal_keeps_the_names_of_former_owners(void **state)
+{
+    (void)state;
+    struct hr_cover_snapshot window = four_regions;
+    window.rows[0].boot = HR_CAP_BOOT_RETURNED | 5;
+    hr_cap_snapshot_renumber(&window, &all_four, &first_three, 0);
+    assert_int_equal(window.rows[0].boot, HR_CAP_BOOT_RETURNED | 5);
+    assert_true(window.boot > four_regions.boot);
+    assert_int_equal(hr_cover_snapshot_balance(&window), hr_cover_snapshot_balance(&four_regions));
+}
+
 static void a_floor_is_these_bytes_and_no_others(void **state)
 {
     (void)state;
@@ -298,6 +309,7 @@ int main(void)
         cmocka_unit_test(a_full_ledger_refuses_new_counters_and_still_takes_copies),
         cmocka_unit_test(one_removed_region_keeps_its_row),
         cmocka_unit_test(a_second_removed_region_ends_the_boot),
+        cmocka_unit_test(a_removal_keeps_the_names_of_former_owners),
         cmocka_unit_test(a_floor_is_these_bytes_and_no_others),
         cmocka_unit_test(a_partitions_snapshots_end_together),
     };

@@ -340,14 +340,17 @@ static void the_others_inherit_the_share_of_a_lost_region(void **state)
     close_world(world);
 }
 
-/* Both others pay for the usage of the region that retires, so it returns one payment. Its counters are idle from its
- * return until the second removal, and afterwards it reports that returned payment again. */
+/* Both others pay for the usage of the region that retires, so it returns some of that. Its counters are idle from
+ * its return until the second removal, and afterwards it reports the returned units again. */
 static void a_loan_arrives_once_after_a_return_and_a_second_removal(void **state)
 {
     (void)state;
     struct world *world = open_regions(4, WEIGHTS(1, 1, 1));
     for (uint32_t customer = 4; customer < 10; customer++) {
-        must_charge(world, AP, customer, 20);
+        must_charge(world, AP, customer, 10 * (uint64_t)customer);
+        if (customer % 2 == 1) {
+            must_charge(world, US, customer, 110); /* partly borrowed */
+        }
     }
     roll(world, WEIGHTS(0, 1, 1));
     await_adoption(world);
@@ -367,10 +370,17 @@ static void a_loan_arrives_once_after_a_return_and_a_second_removal(void **state
     assert_int_equal(hr_cap_keeper_remove_region(keeper, HR_SPAN("us"), cluster_now(&world->cluster, 2)), HR_OK);
     await_adoption(world);
     world->setting.weights[US] = ABSENT;
+    uint64_t remaining[10];
+    for (uint32_t customer = 4; customer < 10; customer++) {
+        (void)held_in(world, EU, QUOTA, customer);
+        remaining[customer] = world->row.remaining;
+    }
     for (uint32_t index = 0; index < US * NODES_EACH; index++) {
         restart(world, index, WEIGHTS(1, 1, ABSENT));
     }
     for (uint32_t customer = 4; customer < 10; customer++) {
+        (void)held_in(world, EU, QUOTA, customer);
+        assert_int_equal(world->row.remaining, remaining[customer]); /* it still knows what was spent elsewhere */
         const uint64_t before = held(world, QUOTA, customer), cost = held_in(world, EU, QUOTA, customer);
         must_charge(world, EU, customer, cost); /* so it asks for a loan */
         idle(world, 10000);

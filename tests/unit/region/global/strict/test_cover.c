@@ -140,6 +140,22 @@ static void a_loan_that_a_backup_has_restored_is_not_subtracted_again(void **sta
     assert_int_equal(escrow.permission, 470);
 }
 
+static void a_loan_is_logged_at_once_if_a_new_boot_would_not_receive_it_again(void **state)
+{
+    (void)state;
+    const struct hr_cover_snapshot removed = {.label = 1, .boot = 5, .count = 2, .rows = {{.boot = 9, .out = 30}}};
+    struct hr_cover_snapshot write;
+    struct hr_escrow escrow;
+    struct hr_cover cover;
+    begin_boot(&cover, &escrow, 5);
+    cover.rule = &(struct hr_cover_rule){.total = 1000, .has_log = true, .count = 2, .weights = {1, 1}};
+    hr_cover_restore(&cover, &removed);
+    assert_false(hr_cover_next_write(&cover, hr_cover_place(1), &write));
+    assert_int_equal(permission_after(&cover, 5, 20), 490);
+    assert_true(hr_cover_next_write(&cover, hr_cover_place(1), &write));
+    assert_int_equal(write.rows[1].in, 20);
+}
+
 /* The second owner first gets a late record, or one from a region that never heard of the first owner. */
 static void two_owners_that_raise_their_boots_do_not_share_a_loan(void **state)
 {
@@ -432,6 +448,7 @@ int main(void)
         cmocka_unit_test(a_peers_stored_usage_is_the_same_before_and_after_it_learns_of_a_new_boot),
         cmocka_unit_test(a_region_that_relearns_a_loan_also_relearns_what_it_repaid),
         cmocka_unit_test(a_loan_that_a_backup_has_restored_is_not_subtracted_again),
+        cmocka_unit_test(a_loan_is_logged_at_once_if_a_new_boot_would_not_receive_it_again),
         cmocka_unit_test(two_owners_that_raise_their_boots_do_not_share_a_loan),
         cmocka_unit_test(an_epoch_that_leaves_a_share_alone_asks_only_for_debts),
         cmocka_unit_test(a_larger_reserve_is_recalled),
