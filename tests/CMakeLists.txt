@@ -53,7 +53,7 @@ headroom_tests(unit/bench USES bench_codec)
 set(heavy unit/region/ownership/ownership unit/region/routing/router unit/node/core/caps unit/node/core/cap_customers
           unit/node/core/cap_reboots unit/node/core/cap_regions unit/node/core/cap_timeline unit/node/core/worker_pool
           unit/node/core/backup unit/node/core/dead_link unit/node/core/hot_counters unit/node/core/idle
-          unit/node/core/leave_pace unit/node/shard/shard unit/region/transfer/arrivals)
+          unit/node/core/leave_pace unit/node/core/region_stop unit/node/shard/shard unit/region/transfer/arrivals)
 headroom_label(heavy ${heavy})
 add_custom_target(heavy_units) # the programs of all tests labelled heavy
 add_dependencies(heavy_units unit_chaos unit_node unit_region unit_storage_lmdb_torture_lmdb)

@@ -335,8 +335,28 @@ static bool plan_assignments(struct hr_plan *plan, struct hr_partition_map *next
     return is_changed;
 }
 
-/* Ends the moves that are complete. While every node is leaving, the plan changes nothing else. */
-static bool end_finished_moves(struct hr_plan *plan, struct hr_partition_map *next)
+static bool is_in_contact(const struct hr_plan *plan, uint8_t node)
+{
+    return is_alive(plan, node) && !plan->nodes[node].is_silent;
+}
+
+/* The first leaving member that can store a copy from `owner`, or HR_NODE_NONE. */
+static uint8_t find_leaving_standby(const struct hr_plan *plan, uint8_t owner)
+{
+    for (uint8_t i = 0; i < plan->current->count && is_in_contact(plan, owner); i++) {
+        const struct hr_plan_node *node = &plan->nodes[i];
+        const bool takes_copies = !node->is_mute && !node->is_recovering && !node->is_waiting && !is_failing(plan, i);
+        if (i != owner && node->is_gone && is_in_contact(plan, i) && takes_copies) {
+            return i;
+        }
+    }
+    return HR_NODE_NONE;
+}
+
+/* While every node is leaving, the plan only ends the moves that are complete, and fills the roles of standbys that
+ * were relieved before the last node began to leave. Those nodes are still members, so after a restart they could be a
+ * majority that has no copy. */
+static bool plan_last_changes(struct hr_plan *plan, struct hr_partition_map *next)
 {
     bool is_changed = false;
     next->evicted = 0;
@@ -348,6 +368,10 @@ static bool end_finished_moves(struct hr_plan *plan, struct hr_partition_map *ne
             assignment->source = HR_NODE_NONE;
             assignment->mode = 0;
             is_changed = true;
+        }
+        if (!is_named(assignment->source) && !is_named(assignment->standby)) {
+            assignment->standby = find_leaving_standby(plan, assignment->owner);
+            is_changed |= is_named(assignment->standby);
         }
     }
     return is_changed;
@@ -527,7 +551,7 @@ bool hr_plan_next(struct hr_plan *plan, struct hr_partition_map *ret_next, bool 
     *ret_next = *current;
     ret_next->version = current->version + 1;
     if (!place(plan)) {
-        return end_finished_moves(plan, ret_next);
+        return plan_last_changes(plan, ret_next);
     }
     for (uint32_t i = current->count; i < plan->count; i++) {
         ret_next->members[i] = plan->nodes[i].candidate.id;

@@ -30,6 +30,7 @@ struct hr_plan_node {
     bool is_dead;                  /* unheard by a majority for longer than an ownership lease: it loses its roles */
     bool is_evicted;               /* it was evicted, and no majority has heard it since */
     bool is_silent;                /* the leader has no contact with it, whether or not it counts as dead yet */
+    bool is_mute;                  /* it does not vote: it has decided to stop, or cannot store a map */
     bool is_gone;                  /* leaving or left: it is removed once it has no role */
     enum hr_store_state store;
     /* HR_PARTITION_SET_BYTES: what it reports holding under the current map (as next standby: having a full copy of);

@@ -314,6 +314,24 @@ static inline bool spend(struct world *world, uint32_t region, int which, uint32
     return world->admitted[which] > admitted;
 }
 
+/* The phases of headroomd's stop. */
+#define LEAVE_MS_MAX 10000
+#define FAREWELL_MS 300
+#define SAVE_MS 200
+
+/* One millisecond of a stop. *left_ms, at first 0, is when the node has left. True once the node is down. */
+static inline bool continue_stop(struct cluster *cluster, uint32_t index, uint32_t ms, uint32_t *left_ms)
+{
+    if (*left_ms == 0) {
+        *left_ms = hr_core_leave(cluster->cores[index], cluster_now(cluster, index)) || ms > LEAVE_MS_MAX ? ms : 0;
+    } else if (ms == *left_ms + FAREWELL_MS) {
+        hr_core_drain(cluster->cores[index], cluster_now(cluster, index));
+    } else if (ms == *left_ms + FAREWELL_MS + SAVE_MS) {
+        cluster_crash(cluster, index);
+    }
+    return cluster->cores[index] == NULL;
+}
+
 static inline void stop_cleanly(struct world *world, uint32_t index)
 {
     for (int ms = 0; !hr_core_leave(world->cluster.cores[index], cluster_now(&world->cluster, index)); ms++) {

@@ -7,11 +7,6 @@
 #define CUSTOMERS 24
 #define ALL_NODES 7U /* of a region, as bits */
 
-/* The phases of headroomd's stop. */
-#define LEAVE_MS_MAX 10000
-#define FAREWELL_MS 300
-#define SAVE_MS 200
-
 struct trial {
     struct world *world;
     uint64_t quota, spent[CUSTOMERS];
@@ -67,21 +62,6 @@ static void begin(uint64_t seed, uint64_t quota)
     load(1000);
 }
 
-/* True once the node is down. */
-static bool continue_stop(uint32_t index, uint32_t ms, uint32_t *left_ms)
-{
-    struct cluster *cluster = &trial.world->cluster;
-    if (*left_ms == 0) {
-        *left_ms = hr_core_leave(cluster->cores[index], cluster_now(cluster, index)) || ms > LEAVE_MS_MAX ? ms : 0;
-    } else if (ms == *left_ms + FAREWELL_MS) {
-        trial.is_closed[index] = true;
-        hr_core_drain(cluster->cores[index], cluster_now(cluster, index));
-    } else if (ms == *left_ms + FAREWELL_MS + SAVE_MS) {
-        cluster_crash(cluster, index);
-    }
-    return cluster->cores[index] == NULL;
-}
-
 /* The nodes begin to stop within `spread_ms`. */
 static void stop(uint32_t nodes, uint32_t spread_ms)
 {
@@ -92,9 +72,10 @@ static void stop(uint32_t nodes, uint32_t spread_ms)
     }
     for (uint32_t ms = 1, running = nodes; running != 0; ms++) {
         for (uint32_t i = 0; i < NODES; i++) {
-            if ((running >> i & 1) != 0 && ms > begin_ms[i] && continue_stop(i, ms, &left_ms[i])) {
+            if ((running >> i & 1) != 0 && ms > begin_ms[i] && continue_stop(cluster, i, ms, &left_ms[i])) {
                 running &= ~(1U << i);
             }
+            trial.is_closed[i] |= left_ms[i] != 0 && ms >= left_ms[i] + FAREWELL_MS;
             cluster->is_deaf[i] = running != 0 && ms < trial.deaf_ms[i];
         }
         load(1);

@@ -1,4 +1,4 @@
-/* The plan's choice of a standby, beside a silent owner and when a move begins. */
+/* The plan's choice of a standby, beside a silent owner, when a move begins, and when all nodes stop. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -84,6 +84,34 @@ static void a_standby_that_is_only_newly_in_contact_keeps_its_copy(void **state)
     assert_int_equal(standby_of_move(), current.members[STANDBY]);
 }
 
+/* All nodes are leaving, and no partition has a standby. */
+static uint8_t last_standby(void)
+{
+    bool is_urgent;
+    for (uint32_t i = 0; i < NODES; i++) {
+        plan.nodes[i].is_gone = true;
+        plan.nodes[i].is_eligible = plan.nodes[i].is_silent = false;
+    }
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        current.assignments[p].standby = HR_NODE_NONE;
+    }
+    return hr_plan_next(&plan, &next, &is_urgent) ? next.assignments[0].standby : HR_NODE_NONE;
+}
+
+static void a_stopping_region_names_a_standby_that_can_store_the_copy(void **state)
+{
+    (void)state;
+    const struct hr_plan_node healthy = plan.nodes[STANDBY];
+    assert_int_equal(last_standby(), STANDBY);
+    plan.nodes[STANDBY].is_mute = true;
+    assert_int_equal(last_standby(), OTHER);
+    plan.nodes[STANDBY] = healthy;
+    plan.nodes[STANDBY].is_recovering = true;
+    assert_int_equal(last_standby(), OTHER);
+    plan.nodes[OTHER].store = HR_STORE_FAILING;
+    assert_int_equal(last_standby(), HR_NODE_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -92,6 +120,7 @@ int main(void)
         cmocka_unit_test_setup(a_leaving_standby_keeps_its_copy_during_a_move, open_plan),
         cmocka_unit_test_setup(the_source_stands_by_in_place_of_a_node_that_is_merging, open_plan),
         cmocka_unit_test_setup(a_standby_that_is_only_newly_in_contact_keeps_its_copy, open_plan),
+        cmocka_unit_test_setup(a_stopping_region_names_a_standby_that_can_store_the_copy, open_plan),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
