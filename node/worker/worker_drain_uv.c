@@ -1,5 +1,6 @@
 #include "node/worker/worker_state.h"
 #include "region/global/loose/exchange.h"
+#include "region/ownership/ownership.h"
 
 /* True when all workers have answered their clients, which may need this worker, and none of its holds is open. */
 static bool has_answered(struct hr_worker *worker)
@@ -29,6 +30,16 @@ static bool has_left(struct hr_worker *worker, struct hr_now now)
     return has;
 }
 
+/* True if the other nodes are stopping too, so that the counters stay with their owners and standbys. */
+static bool stops_with_region(const struct hr_worker *worker)
+{
+    if (worker->gossip == NULL) {
+        return false;
+    }
+    const struct hr_ownership *ownership = hr_core_ownership(worker->config.core);
+    return hr_ownership_map(ownership)->count > 1 && hr_ownership_is_last(ownership);
+}
+
 static void drain_core(struct hr_worker *worker, struct hr_now now)
 {
     now = hr_worker_pause_others(worker, now);
@@ -44,7 +55,8 @@ static void enter_phase(struct hr_worker *worker, enum hr_worker_phase phase, st
         worker->phase_ends_at = now.steady + HR_DRAIN_NS_MAX;
     }
     if (phase == HR_WORKER_FAREWELL) {
-        worker->phase_ends_at = now.steady + (worker->gossip == NULL ? 0 : HR_FAREWELL_NS);
+        worker->farewell_ends_at = now.steady + (worker->gossip == NULL ? 0 : HR_FAREWELL_NS);
+        worker->phase_ends_at = stops_with_region(worker) ? now.steady : worker->farewell_ends_at;
     } else if (phase == HR_WORKER_ANSWERING) {
         if (worker->config.pool != NULL) { /* the other workers were serving until now */
             hr_worker_pool_drain(worker->config.pool);
@@ -73,6 +85,10 @@ static bool phase_is_over(struct hr_worker *worker, struct hr_now now)
     case HR_WORKER_FAREWELL:
         return is_overdue;
     case HR_WORKER_ANSWERING:
+        if (now.steady < worker->farewell_ends_at) {
+            (void)has_left(worker, now); /* it hurries the flushes, which take the last changes to the standbys */
+            return false;
+        }
         return (has_answered(worker) && !worker->is_committing) || is_overdue;
     case HR_WORKER_SAVING:
         return (worker->is_saved && hr_loose_has_stopped(hr_core_loose(worker->config.core))) || is_overdue;

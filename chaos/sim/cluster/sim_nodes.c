@@ -195,7 +195,7 @@ static bool has_answered(struct hr_sim *sim, uint32_t node)
 }
 
 /* Follows node/worker/worker_drain_uv.c. A node without loose caps has nothing to report, and ends with its hand-over.
- */
+ * Unlike a real node, one that stops with its whole region serves during its farewell, which is the harder case. */
 static void continue_stop(struct hr_sim *sim, uint32_t node, struct hr_now now)
 {
     struct hr_sim_member *member = &sim->members[node];
