@@ -1,3 +1,4 @@
+#include "base/minmax.h"
 #include "node/worker/worker_state.h"
 #include "region/global/loose/exchange.h"
 #include "region/ownership/ownership.h"
@@ -33,11 +34,8 @@ static bool has_left(struct hr_worker *worker, struct hr_now now)
 /* True if the other nodes are stopping too, so that the counters stay with their owners and standbys. */
 static bool stops_with_region(const struct hr_worker *worker)
 {
-    if (worker->gossip == NULL) {
-        return false;
-    }
     const struct hr_ownership *ownership = hr_core_ownership(worker->config.core);
-    return hr_ownership_map(ownership)->count > 1 && hr_ownership_is_last(ownership);
+    return ownership != NULL && hr_ownership_map(ownership)->count > 1 && hr_ownership_is_last(ownership);
 }
 
 static void drain_core(struct hr_worker *worker, struct hr_now now)
@@ -52,11 +50,13 @@ static void enter_phase(struct hr_worker *worker, enum hr_worker_phase phase, st
     hr_assert(phase > worker->phase);
     worker->phase = phase;
     if (phase != HR_WORKER_SAVING) {
-        worker->phase_ends_at = now.steady + HR_DRAIN_NS_MAX;
+        worker->phase_ends_at = hr_max(now.steady, worker->farewell_ends_at) + HR_DRAIN_NS_MAX;
     }
-    if (phase == HR_WORKER_FAREWELL) {
-        worker->farewell_ends_at = now.steady + (worker->gossip == NULL ? 0 : HR_FAREWELL_NS);
-        worker->phase_ends_at = stops_with_region(worker) ? now.steady : worker->farewell_ends_at;
+    if (phase == HR_WORKER_FAREWELL && stops_with_region(worker)) {
+        worker->phase_ends_at = now.steady;
+        worker->farewell_ends_at = now.steady + HR_FAREWELL_NS;
+    } else if (phase == HR_WORKER_FAREWELL) {
+        worker->phase_ends_at = now.steady + (worker->gossip == NULL ? 0 : HR_FAREWELL_NS);
     } else if (phase == HR_WORKER_ANSWERING) {
         if (worker->config.pool != NULL) { /* the other workers were serving until now */
             hr_worker_pool_drain(worker->config.pool);

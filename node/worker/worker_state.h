@@ -21,8 +21,8 @@
  *   CLOSING    it closes its own handles
  *   STOPPED
  *
- * A node that stops with its whole region spends its farewell in ANSWERING, where it reads no new request. No node waits
- * for its standbys from SAVING on, so they would lack what it had admitted last. */
+ * A node that stops with its whole region spends its farewell in ANSWERING, where it reads no new request. No node
+ * waits for its standbys from SAVING on, so they would lack what it had admitted last. */
 enum hr_worker_phase {
     HR_WORKER_SERVING,
     HR_WORKER_LEAVING,
@@ -75,7 +75,7 @@ struct hr_worker {
     hr_ns connect_at;   /* with cluster.tls: next check of the connections to the region */
     hr_ns retry_at;     /* SAVING: earliest retry after a store failure */
     hr_ns phase_ends_at;
-    hr_ns farewell_ends_at;
+    hr_ns farewell_ends_at; /* 0 unless the farewell is spent in ANSWERING */
     hr_ns timer_is_for;
     struct {
         hr_ns until;               /* the packets that arrived before this have reached the core */

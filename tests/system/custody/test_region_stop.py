@@ -15,16 +15,14 @@ LIMITS = case.limits_file(f"name: rate, key: [rate], rate: 1/d, burst: {BURST}, 
 KEYS = quotas.keys(30, ["rate"])
 
 
-def spend_until_closed(node):
+def spend_until_closed(client, admitted):
     """Counts the admitted checks of each key."""
-    admitted = collections.Counter()
     calls = [("check", case.check(dict([key]))) for key in KEYS]
-    with contextlib.closing(node.client()) as client, contextlib.suppress(OSError):
+    with contextlib.closing(client), contextlib.suppress(OSError):
         while True:
             answers = zip(KEYS, client.ask_all(calls))
             admitted.update(key for key, answer in answers if isinstance(answer, dict) and answer["allowed"])
             time.sleep(0.01)
-    return admitted
 
 
 class RegionStop(case.Case):
@@ -34,12 +32,16 @@ class RegionStop(case.Case):
             file = pathlib.Path(node.file)
             file.write_text(file.read_text().replace("storage: {", "storage: {flush_interval: 60s, "))
         quotas.start(region)
+        clients = [node.client() for node in region.nodes]
+        counts = [collections.Counter() for _ in clients]
         with concurrent.futures.ThreadPoolExecutor(2 * len(region.nodes)) as threads:
-            callers = [threads.submit(spend_until_closed, node) for node in region.nodes]
-            time.sleep(0.5)
-            list(threads.map(cluster.Node.stop, region.nodes))
-        admitted = sum((caller.result() for caller in callers), collections.Counter())
-        self.assertEqual(admitted.keys(), set(KEYS))
+            callers = threads.map(spend_until_closed, clients, counts)
+            try:
+                cluster.until("each caller has spent of each key", lambda: all(len(one) == len(KEYS) for one in counts))
+            finally:  # the callers end only with their nodes
+                list(threads.map(cluster.Node.stop, region.nodes))
+            list(callers)
+        admitted = sum(counts, collections.Counter())
 
         returning = self.dice.sample(region.nodes, 2)
         cluster.start_all(returning)
