@@ -102,7 +102,7 @@ static void add_awaited(struct hr_reserve_pool *pool, struct hr_reserve *reserve
 {
     if (now != pool->round_at) {
         pool->round_at = now;
-        pool->round++;
+        hr_reserve_begin_round(pool);
     }
     if (reserve->round != pool->round) {
         reserve->round = pool->round;
@@ -311,7 +311,7 @@ void hr_reserve_finish_raises(struct hr_reserve_pool *pool, bool is_stored, hr_n
 {
     uint32_t index = pool->asked_head;
     pool->asked_head = 0;
-    pool->round++;
+    hr_reserve_begin_round(pool);
     while (index != 0) {
         uint32_t next = pool->reserves[index].next;
         hr_assert(pool->reserves[index].asked > 0);

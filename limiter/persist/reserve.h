@@ -124,9 +124,15 @@ void hr_reserve_allow_debt(struct hr_reserve_pool *pool, uint32_t index, hr_ns n
 /* True if cost is reserved. Otherwise requests a raise that covers it.
  *
  * A waiting request may ask any number of times, and must count once. So only the costs of one round add up: those that
- * ask with the same `now`, and with no completed batch in between. After a batch all waiting requests ask in one round.
- */
+ * ask with the same `now`, and with no hr_reserve_begin_round in between. After a batch all waiting requests ask in one
+ * round. */
 bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost, hr_ns now);
+
+/* Call it before waiting requests ask again. They may be woken twice with the same `now`. */
+static inline void hr_reserve_begin_round(struct hr_reserve_pool *pool)
+{
+    pool->round++;
+}
 
 /* Spends cost, and requests a raise if few units are left. The cost may be uncovered only if the limit's durability has
  * changed since the units were reserved; the reserve is then voided. */

@@ -23,6 +23,11 @@ bool hr_limiter_has_raises(const struct hr_limiter *limiter)
     return hr_reserve_first_wanted(&limiter->reserves) != 0;
 }
 
+void hr_limiter_note_wake(struct hr_limiter *limiter)
+{
+    hr_reserve_begin_round(&limiter->reserves);
+}
+
 /* A dropped counter that exists again (say, its partition has returned) and is dirty gets no tombstone. The standby or
  * the store might get the tombstone without the snapshot that follows, and lose the whole count. */
 bool hr_limiter_next_forgotten(struct hr_limiter *limiter, struct hr_id128 *ret_counter)

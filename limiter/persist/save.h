@@ -28,6 +28,9 @@ bool hr_limiter_wants_flush(const struct hr_limiter *limiter);
 /* True if a raise is queued, urgent or not. */
 bool hr_limiter_has_raises(const struct hr_limiter *limiter);
 
+/* Call it whenever requests that wait for the store are woken, so that a raise covers each of them only once. */
+void hr_limiter_note_wake(struct hr_limiter *limiter);
+
 /* Each pops its queue, and returns false if that is empty. */
 bool hr_limiter_next_forgotten(struct hr_limiter *limiter, struct hr_id128 *ret_counter);
 bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_snapshot);

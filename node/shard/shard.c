@@ -1,6 +1,7 @@
 #include "node/shard/shard.h"
 
 #include "base/bump.h"
+#include "limiter/persist/save.h"
 #include "node/shard/shard_state.h"
 #include "rpc/api/remember.h"
 
@@ -204,5 +205,6 @@ struct hr_shard_parts hr_shard_parts(struct hr_shard *shard)
 
 void hr_shard_wake(struct hr_shard *shard)
 {
+    hr_limiter_note_wake(shard->limiter);
     hr_waiting_wake(&shard->waiting);
 }

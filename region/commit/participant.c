@@ -7,6 +7,7 @@
 #include "limiter/decide/loan.h"
 #include "limiter/fallback/fallback.h"
 #include "limiter/fallback/late_charge.h"
+#include "limiter/persist/save.h"
 #include "region/commit/adjustment.h"
 #include "region/commit/conflict.h"
 #include "region/commit/deferred.h"
@@ -703,6 +704,7 @@ void hr_participant_release(struct hr_participant *participant, uint32_t number,
 void hr_participant_wake(struct hr_participant *participant, hr_ns now)
 {
     const struct hr_slots *slots = &participant->holds.slots;
+    hr_limiter_note_wake(participant->context->config.limiter);
     for (uint32_t i = 0; participant->open_count < slots->count && i < slots->count; i++) {
         struct hr_hold *hold = &participant->holds.all[slots->order[i]];
         if (hold->state != HR_HOLD_WAITING) {

@@ -4,6 +4,7 @@
 
 #include "base/minmax.h"
 #include "limiter/memory/estimates.h"
+#include "node/core/core_state.h"
 #include "tests/lib/chosen_defect.h"
 #include "tests/unit/chaos/sim/faulty_region.h"
 
@@ -199,6 +200,40 @@ static void one_check_that_waits_long_for_the_store_preallocates_little(void **s
 static void wait_until_they_seem_dead(void)
 {
     run_ms(HR_HEARD_NS / HR_NS_PER_MS);
+}
+
+/* Sends a check that waits for the store of node 0, and wakes it again and again before any time has passed. */
+static void assert_woken_check_preallocates_once(void)
+{
+    struct faulty_node *owner = &region.nodes[0];
+    region.admitted = 0;
+    send_requests(0, 1, 1);
+    for (uint32_t i = 0; i < 3 * region.workers; i++) {
+        hr_core_resume_recalled(owner->sim.cores[i % region.workers], region.now);
+        take_effects(owner);
+    }
+    run_ms(200);
+    assert_int_equal(region.admitted, 1);
+    crash(0);
+    choose_at("stored", 0, 1);
+    assert_remaining(200 - 1 - 2);
+}
+
+static void a_check_that_is_woken_twice_at_once_preallocates_once(void **state)
+{
+    (void)state;
+    choose_at("stored", 0, 1);
+    assert_woken_check_preallocates_once();
+}
+
+static void a_hold_that_is_woken_twice_at_once_preallocates_once(void **state)
+{
+    (void)state;
+    choose_at("second", 2, 1);
+    const struct hr_attribute second = region.params.attributes[0];
+    choose_at("stored", 0, 1);
+    region.params.attributes[region.params.attribute_count++] = second;
+    assert_woken_check_preallocates_once();
 }
 
 /* A call's number selects its worker. */
@@ -732,6 +767,8 @@ int main(void)
         TEST(a_late_admission_stays_charged_although_the_standby_denies),
         TEST(a_late_denial_marks_a_quota_that_the_standby_may_have_charged),
         TEST(one_check_that_waits_long_for_the_store_preallocates_little),
+        TEST(a_check_that_is_woken_twice_at_once_preallocates_once),
+        TEST(a_hold_that_is_woken_twice_at_once_preallocates_once),
         TEST(a_check_during_a_hang_of_the_store_leaves_no_claim_open),
         TEST(a_retry_during_a_hang_of_the_store_is_charged_once),
         TEST(a_claim_ends_if_its_answer_is_gone),
