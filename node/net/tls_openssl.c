@@ -137,6 +137,20 @@ static bool load_identity(SSL_CTX *ssl, const struct hr_tls_options *options, st
     return true;
 }
 
+/* Otherwise the first handshake parses them, while other workers share the certificates. OpenSSL guards that with an
+ * atomic flag, which ThreadSanitizer does not see. */
+static void parse_ca_extensions(SSL_CTX *ssl)
+{
+    STACK_OF(X509_OBJECT) *cas = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ssl));
+    for (int i = 0; i < sk_X509_OBJECT_num(cas); i++) {
+        X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(cas, i));
+        if (ca != NULL) {
+            (void)X509_check_purpose(ca, -1, 0); /* a faulty certificate fails its handshakes */
+        }
+    }
+    ERR_clear_error();
+}
+
 static bool load_trust(SSL_CTX *ssl, const struct hr_tls_options *options, struct hr_problem *problem)
 {
     if (!is_given(options->ca) && options->is_server) {
@@ -147,7 +161,11 @@ static bool load_trust(SSL_CTX *ssl, const struct hr_tls_options *options, struc
         return SSL_CTX_set_default_verify_paths(ssl) == 1 || refuse(problem, "TLS", "the system's CA certificates");
     }
     (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN); /* allow intermediate CAs */
-    return SSL_CTX_load_verify_file(ssl, options->ca) == 1 || refuse(problem, options->ca, "PEM CA certificates");
+    if (SSL_CTX_load_verify_file(ssl, options->ca) != 1) {
+        return refuse(problem, options->ca, "PEM CA certificates");
+    }
+    parse_ca_extensions(ssl);
+    return true;
 }
 
 /* A client with several certificates chooses by these names, and sends none whose chain lacks them. So a trusted
