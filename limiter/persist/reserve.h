@@ -62,11 +62,11 @@ struct hr_reserve {
     bool is_copy;    /* the owner may spend `left` without replicating it, so it is charged on takeover */
     bool may_owe;    /* the units may be spent beyond the limit */
     bool is_covered; /* a raise is stored, and its record is still an upper bound of the spending */
-    uint8_t round;   /* the pool's `round` when `awaited` last grew */
     uint8_t used_s;  /* the steady second in which units were last spent or stored; it wraps */
     uint16_t account;
     uint16_t owed_s; /* the steady second in which a request last needed `may_owe`; it wraps */
     uint32_t next;   /* link in the wanted queue, the in-flight list or the free list */
+    uint32_t round;  /* the pool's `round` when `awaited` last grew */
 };
 
 struct hr_reserve_pool {
@@ -78,7 +78,7 @@ struct hr_reserve_pool {
     uint32_t asked_head; /* the list of raises in flight */
     uint32_t *held;      /* by account (memory/budget.h) */
     hr_ns round_at;      /* the time of the current round */
-    uint8_t round;       /* counts the rounds in which waiting requests have asked, and wraps */
+    uint32_t round;      /* counts the rounds in which waiting requests have asked, and wraps */
     bool is_urgent;      /* a queued raise is urgent, usually because a request waits for it */
     bool has_ended;      /* the node is stopping: units that were raised now would stay charged */
 };

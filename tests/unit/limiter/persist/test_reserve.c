@@ -69,6 +69,22 @@ static void a_request_that_asks_again_counts_once(void **state)
     assert_int_equal(hr_reserve_raise(&rig.pool, rig.index, 1000, 10 * HR_NS_PER_S), 2 + 3 + 1000 / 100);
 }
 
+static void a_request_counts_once_however_many_rounds_it_misses(void **state)
+{
+    (void)state;
+    for (uint32_t rounds = 1; rounds <= 1U << 16; rounds *= 2) {
+        struct rig rig;
+        open_rig(&rig);
+        assert_false(hr_reserve_covers(&rig.pool, rig.index, 2, 0));
+        for (uint32_t i = 0; i < rounds; i++) {
+            hr_reserve_begin_round(&rig.pool);
+        }
+        assert_false(hr_reserve_covers(&rig.pool, rig.index, 2, 0));
+        assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
+        assert_int_equal(hr_reserve_raise(&rig.pool, rig.index, 1000, 10 * HR_NS_PER_S), 2 + 1000 / 100);
+    }
+}
+
 static void a_raise_covers_the_largest_request_of_an_earlier_round(void **state)
 {
     (void)state;
@@ -425,6 +441,7 @@ int main(void)
         cmocka_unit_test(reserves_run_out_and_come_back),
         cmocka_unit_test(what_is_wanted_comes_out_once_and_in_order),
         cmocka_unit_test(a_request_that_asks_again_counts_once),
+        cmocka_unit_test(a_request_counts_once_however_many_rounds_it_misses),
         cmocka_unit_test(a_raise_covers_the_largest_request_of_an_earlier_round),
         cmocka_unit_test(a_raise_that_fails_adds_nothing_and_is_wanted_again),
         cmocka_unit_test(raises_that_fail_or_are_voided_do_not_grow_the_chunk),
