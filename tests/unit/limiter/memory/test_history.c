@@ -169,6 +169,28 @@ static void drop_a_late_change(bool is_refund)
     assert_reading(&node, ANN, 0, 0, false);
 }
 
+/* The region's time may have shifted by seconds since the charge, so the refund may go to the wrong day. */
+static void a_late_refund_of_a_charge_near_midnight_marks_its_counter(void **state)
+{
+    static struct hr_touches touches;
+    static const struct {
+        int64_t after_midnight_s;
+        bool is_marked;
+    } charges[] = {{-7, false}, {-4, true}, {0, true}, {2, true}, {4, true}, {7, false}};
+    (void)state;
+    for (size_t i = 0; i < sizeof(charges) / sizeof(charges[0]); i++) {
+        struct fixture_request asked;
+        fixture_close(&node);
+        open_node(&node);
+        begin_second_day(true);
+        fixture_request(ANN, 1, &asked);
+        assert_int_equal(hr_limiter_touches(node.limiter, &asked.request, &touches), HR_OK);
+        const hr_ns age_ns = HOURS(1) - SECONDS(charges[i].after_midnight_s);
+        hr_limiter_check_refund(node.limiter, hr_touch_counter(&touches.at[0]), age_ns, node.now);
+        assert_int_equal(hr_limiter_estimates(node.limiter)->new_brief.has_any, charges[i].is_marked);
+    }
+}
+
 static void a_late_charge_without_keep_previous_makes_an_estimate(void **state)
 {
     (void)state;
@@ -409,6 +431,7 @@ int main(void)
         TEST(a_new_quota_has_no_previous_period_until_one_has_ended),
         TEST(keep_previous_that_comes_late_holds_from_the_next_period),
         TEST(a_rollback_within_the_period_loses_nothing),
+        TEST(a_late_refund_of_a_charge_near_midnight_marks_its_counter),
         TEST(a_late_charge_without_keep_previous_makes_an_estimate),
         TEST(a_late_refund_without_keep_previous_makes_an_estimate),
         TEST(a_period_that_ends_under_the_wrong_calendar_makes_an_estimate),
