@@ -7,6 +7,7 @@
 #include "node/door/http/codec.h"
 #include "rpc/api/params.h"
 #include "rpc/api/reply.h"
+#include "rpc/msgpack/pairs.h"
 #include "tests/fuzz/envoy_channel.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
@@ -33,7 +34,24 @@ static struct hr_packer begin_call(struct hr_channel *channel)
     return (struct hr_packer){room, sizeof(room), 0};
 }
 
-/* Only a call with a body asks for a permit first; any other is forward auth's. */
+/* The status and options of /v1/outcome are the gateway's text, which the node may refuse. The attributes come from
+ * the gateway's client, who must not be able to make a report invalid. */
+static bool has_valid_attributes(struct hr_span report)
+{
+    static char room[1 << 20];
+    struct hr_packer packer = {room, sizeof(room), 0};
+    const struct hr_span attributes = hr_pairs_find(report, HR_SPAN("attributes"));
+    struct hr_params params;
+    struct hr_fault fault;
+    hr_pack_map(&packer, 2);
+    hr_pack_text(&packer, HR_SPAN("attributes"));
+    hr_pack_raw(&packer, attributes.at, attributes.bytes);
+    hr_pack_text(&packer, HR_SPAN("status"));
+    hr_pack_whole(&packer, 200);
+    return hr_params_decode(HR_METHOD_REPORT, hr_packer_bytes(&packer), &params, &fault);
+}
+
+/* Only a call with a body asks for a permit first; any other is a check or an outcome of forward auth. */
 static void submit(struct hr_channel *channel, enum hr_method method, uint64_t tag, const struct hr_packer *packer)
 {
     struct peer *peer = (struct peer *)channel;
@@ -43,7 +61,8 @@ static void submit(struct hr_channel *channel, enum hr_method method, uint64_t t
     struct hr_span map = HR_SPAN("");
     require(hr_packer_fits(packer) && hr_unpack_skip(&in, &map) == HR_OK && in.left.bytes == 0);
     bool is_valid = hr_params_decode(method, map, &params, &fault);
-    require((is_valid || peer->has_permit) && peer->call_count < CALLS_MAX);
+    require(is_valid || peer->has_permit || (method == HR_METHOD_REPORT && has_valid_attributes(map)));
+    require(peer->call_count < CALLS_MAX);
     peer->calls[peer->call_count].tag = tag;
     peer->calls[peer->call_count++].is_valid = is_valid;
 }
