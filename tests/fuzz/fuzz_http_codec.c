@@ -43,6 +43,7 @@ static bool has_valid_attributes(struct hr_span report)
     const struct hr_span attributes = hr_pairs_find(report, HR_SPAN("attributes"));
     struct hr_params params;
     struct hr_fault fault;
+    require(hr_pairs_find(report, HR_SPAN("status")).bytes > 0);
     hr_pack_map(&packer, 2);
     hr_pack_text(&packer, HR_SPAN("attributes"));
     hr_pack_raw(&packer, attributes.at, attributes.bytes);
@@ -62,6 +63,7 @@ static void submit(struct hr_channel *channel, enum hr_method method, uint64_t t
     require(hr_packer_fits(packer) && hr_unpack_skip(&in, &map) == HR_OK && in.left.bytes == 0);
     bool is_valid = hr_params_decode(method, map, &params, &fault);
     require(is_valid || peer->has_permit || (method == HR_METHOD_REPORT && has_valid_attributes(map)));
+    peer->has_permit = false;
     require(peer->call_count < CALLS_MAX);
     peer->calls[peer->call_count].tag = tag;
     peer->calls[peer->call_count++].is_valid = is_valid;
