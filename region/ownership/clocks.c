@@ -222,6 +222,7 @@ static void update_wall(struct hr_clocks *clocks, struct peers_time peers, hr_ns
         clocks->wall.ahead_ns = peers.least_ns; /* the peers may be holding a step */
         clocks->has_time = true;
     }
+    clocks->has_time |= clocks->discovery->has_served;
     const bool is_guarded =
         clocks->has_time && hr_remote_clocks_can_confirm(&clocks->remote) && !hr_defect(NO_CLOCK_HOLD);
     const bool is_held = is_guarded && !are_close(clocks->agreed.ahead_ns, clocks->wall.ahead_ns, now) &&
@@ -234,7 +235,6 @@ static void update_wall(struct hr_clocks *clocks, struct peers_time peers, hr_ns
     /* A node without peers must not use its wall clock directly either, or it would follow a step at once. */
     clocks->wall.is_known = clocks->agreed.is_known || is_guarded;
     clocks->wall.is_awaited = clocks->agreed.is_awaited && !is_guarded;
-    clocks->has_time |= clocks->discovery->has_served;
 }
 
 /* Without peers no majority can take a held step back, so the node's own clock does. The region's time is unchanged. */

@@ -256,6 +256,30 @@ static void a_node_that_is_left_alone_sees_that_a_step_was_undone(void **state)
     close_world(world);
 }
 
+static void a_lone_node_holds_a_step_from_the_moment_that_it_serves(void **state)
+{
+    (void)state;
+    struct world *world = open_on_time();
+    const uint32_t node = US * NODES_EACH;
+    stop_cleanly(world, node + 1);
+    stop_cleanly(world, node);
+    cluster_boot(&world->cluster, node);
+    const struct hr_core *core = world->cluster.cores[node];
+    for (uint32_t ms = 0; hr_ownership_wait_state(hr_core_ownership(core)).reason != HR_WAIT_NONE; ms++) {
+        assert_true(ms < 10000);
+        idle(world, 1);
+    }
+
+    set_clocks(world, US, DAYS(32));
+    for (uint32_t ms = 0; ms < 500; ms++) {
+        const int64_t true_ns = world->cluster.now.wall.ns;
+        assert_in_range(hr_core_wall(core, cluster_now(&world->cluster, node)).ns, true_ns - MS(50), true_ns + MS(50));
+        idle(world, 1);
+    }
+    assert_int_equal(reported_s(world, US, US), 32 * HR_S_PER_DAY);
+    close_world(world);
+}
+
 static void a_region_that_starts_wrong_is_reported_and_can_be_corrected(void **state)
 {
     (void)state;
@@ -306,6 +330,7 @@ int main(void)
         cmocka_unit_test(a_node_that_awaits_the_time_ends_no_forfeit),
         cmocka_unit_test(a_node_whose_steady_clock_jumps_returns_to_its_regions_time),
         cmocka_unit_test(a_node_that_is_left_alone_sees_that_a_step_was_undone),
+        cmocka_unit_test(a_lone_node_holds_a_step_from_the_moment_that_it_serves),
         cmocka_unit_test(a_region_that_starts_wrong_is_reported_and_can_be_corrected),
         cmocka_unit_test(a_long_hold_is_an_incident_only_if_the_step_is_followed),
     };
