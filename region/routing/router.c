@@ -42,7 +42,7 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
     parts.gathers = hr_bump_take(bump, config->jobs_max, sizeof(struct hr_gather), 64);
     hr_slots_init(&parts.gather_slots, config->jobs_max, bump);
     parts.ready = parts.gathered = (struct hr_job_list){HR_ROUTER_NONE, HR_ROUTER_NONE};
-    parts.blocked_checks = parts.blocked_others = parts.ready;
+    parts.deferred = parts.blocked_checks = parts.blocked_others = parts.ready;
     for (uint32_t i = 0; i < HR_JOB_LISTS; i++) {
         parts.answered.all[i] = parts.out.all[i] = parts.ready;
     }
@@ -277,12 +277,26 @@ bool hr_router_next_answer(struct hr_router *router, struct hr_packer *out, stru
 static void tick_job(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
     const bool has_timed_out = hr_holds_read_until(router->config.holds, now) >= job->deadline;
-    if (job->state == HR_JOB_DEFERRED && now >= job->resume_at) {
-        hr_job_make_ready(router, job);
-    } else if (job->state == HR_JOB_ASKING && job->hops == 0 && has_timed_out && !hr_defect(SILENCE_WAITS)) {
+    if (job->state == HR_JOB_ASKING && job->hops == 0 && has_timed_out && !hr_defect(SILENCE_WAITS)) {
         hr_job_give_up_on_target(router, job, now);
     } else if (job->state == HR_JOB_PARKED && hr_job_is_late(job, now)) {
         hr_job_put_off(router, job);
+    }
+}
+
+/* Jobs that are due together are retried in the order in which they were deferred. */
+static void tick_deferred(struct hr_router *router, hr_ns now)
+{
+    struct hr_job_list before = router->deferred;
+    router->deferred = (struct hr_job_list){HR_ROUTER_NONE, HR_ROUTER_NONE};
+    while (before.head != HR_ROUTER_NONE) {
+        struct hr_job *job = hr_job_pop(router, &before);
+        hr_assert(job->state == HR_JOB_DEFERRED);
+        if (now < job->resume_at) {
+            hr_job_push(router, &router->deferred, job);
+        } else {
+            hr_job_make_ready(router, job);
+        }
     }
 }
 
@@ -328,6 +342,7 @@ void hr_router_tick(struct hr_router *router, struct hr_now now)
     router->wake_at = INT64_MAX;
     tick_blocked(router, &router->blocked_others, now);
     tick_blocked(router, &router->blocked_checks, now);
+    tick_deferred(router, now.steady);
     for (uint32_t i = router->slots.count; i-- > 0;) {
         struct hr_job *job = &router->jobs[router->slots.order[i]];
         tick_job(router, job, now.steady);

@@ -110,7 +110,7 @@ struct hr_router {
     struct hr_gather *gathers;
     struct hr_slots gather_slots;
     struct hr_job_list ready, gathered;
-    struct hr_job_list blocked_checks, blocked_others;
+    struct hr_job_list deferred, blocked_checks, blocked_others;
     struct hr_job_lists answered, out;
     hr_ns wake_at; /* no timer is due before this */
     hr_ns min_deadline_ns;

@@ -284,6 +284,28 @@ static void a_moving_partition_keeps_its_requests(void **state)
     sim_close(sim);
 }
 
+/* The move ends after each number of retries, for checks that wait at the owner and at another node. */
+static void requests_that_wait_for_a_move_keep_their_order(void **state)
+{
+    (void)state;
+    const struct sim_net in_order = {.delay_min = 100000, .delay_max = 100000};
+    for (uint32_t run = 0; run < 16; run++) {
+        struct sim *sim = open_quotas(10, 2, 1000, in_order);
+        const uint32_t partition = sim_partition(sim, 0, "k0=v0");
+        sim_set_moving(sim, partition, true);
+        for (uint32_t i = 0; i < 40; i++) {
+            (void)sim_check(sim, run % 2, "k0=v0", 1, false);
+        }
+        sim_run(sim, MS(1 + run / 2) / 2);
+        sim_set_moving(sim, partition, false);
+        sim_run(sim, MS(5));
+        for (uint32_t i = 0; i < 40; i++) {
+            assert_int_equal(sim_request(sim, i)->rows[0].remaining, 999 - i);
+        }
+        sim_close(sim);
+    }
+}
+
 /* Else it would wait for as long as the node that asked has time, when only that one may hear where it went. */
 static void a_call_is_not_kept_by_a_node_whose_partition_moves(void **state)
 {
@@ -1174,6 +1196,7 @@ int main(void)
         cmocka_unit_test(a_long_check_many_sets_out_by_and_by),
         cmocka_unit_test(the_answers_of_a_check_many_stand_in_its_order),
         cmocka_unit_test(a_moving_partition_keeps_its_requests),
+        cmocka_unit_test(requests_that_wait_for_a_move_keep_their_order),
         cmocka_unit_test(a_call_is_not_kept_by_a_node_whose_partition_moves),
         cmocka_unit_test(a_hold_does_not_wait_long_for_a_partition_that_moves),
         cmocka_unit_test(a_request_that_is_led_waits_for_a_partition_that_moves),
