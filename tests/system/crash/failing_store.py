@@ -146,7 +146,10 @@ class HandOver(FailingStore):
 
 
 class NewerCopy(FailingStore):
-    """An owner goes on from memory, so only its standbys store what is spent."""
+    """An owner goes on from memory, so only its standbys store what is spent.
+
+    The standbys start before the owner, which waits only 2 s for them: on a busy machine a process can take longer to
+    start. unit/node/core/incidents tests that wait, and a standby that misses it, under virtual time."""
 
     NAMES = ("periodic", "rate")
 
@@ -182,21 +185,25 @@ class NewerCopy(FailingStore):
 
     def test_all_nodes_crash(self):
         nodes = self.start("spread")
-        self.spend_unstored(nodes)
+        failing, good = self.spend_unstored(nodes)
         for node in nodes:
             node.pause()
         for node in nodes:
             node.process.kill()
             node.kill()
-        self.restart(nodes)
+        cluster.start_all(good)
+        self.restart([failing])
         self.assert_spent(self.NAMES)
 
     def test_the_standby_stops_before_the_owner_crashes(self):
         failing, good = self.spend_unstored(self.start("single-owner"))
-        for node in sorted(good, key=lambda node: counters([node])):
-            node.stop()
+        other, standby = sorted(good, key=lambda node: counters([node]))
+        other.stop()
+        standby.stop()
         failing.kill()
-        self.restart([*good, failing])
+        standby.start()
+        failing.start()  # before the third node, with which the standby could take over instead of merging
+        self.restart([other])
         self.assert_spent(self.NAMES)
 
 

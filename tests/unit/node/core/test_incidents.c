@@ -10,7 +10,8 @@
 #define QUOTA 100
 
 static struct cluster cluster;
-static bool is_store_failing;
+static bool is_store_failing; /* that of failing_node */
+static uint32_t failing_node;
 static struct hr_params params;
 
 /* The cluster's own setting stays off, so that it leaves the writes to `store`. */
@@ -28,11 +29,12 @@ static bool store(uint32_t index, bool force)
     if (batch == NULL) {
         return false;
     }
-    if (!is_store_failing) {
+    const bool fails = is_store_failing && index == failing_node;
+    if (!fails) {
         assert_int_equal(hr_store_commit(cluster.nodes[index].store, ticket, batch), HR_OK);
         hr_store_drain(cluster.nodes[index].store);
     }
-    hr_core_persisted(cluster.cores[index], ticket, is_store_failing ? HR_E_IO : HR_OK, cluster.now);
+    hr_core_persisted(cluster.cores[index], ticket, fails ? HR_E_IO : HR_OK, cluster.now);
     (void)cluster_drain(&cluster, index);
     return true;
 }
@@ -100,6 +102,7 @@ static void open_nodes(uint32_t count, int64_t at_s)
     cluster.config.calls_max = 64;
     cluster.configure = configure;
     is_store_failing = false;
+    failing_node = 0;
     params = (struct hr_params){.present = HR_PARAM_BIT(HR_PARAM_ATTRIBUTES) | HR_PARAM_BIT(HR_PARAM_COST),
                                 .attribute_count = 1,
                                 .attributes = {{key, HR_SPAN("ann")}}};
@@ -427,6 +430,65 @@ static void a_spent_quota_stays_spent_after_two_failovers_in_a_row(void **state)
     }
 }
 
+/* The owner spends the quota while its disk refuses writes. Then all three nodes crash, and all but the standby start
+ * again. Returns the standby. */
+static uint32_t restart_without_the_only_stored_count(void)
+{
+    open_region(3, HR_PROTOCOL_LEVEL);
+    failing_node = await_owner();
+    const uint32_t standby = standby_of(failing_node);
+    is_store_failing = true;
+    assert_true(take(failing_node, QUOTA));
+    run(SECONDS(2));
+    for (uint32_t i = 0; i < cluster.count; i++) {
+        cluster_crash(&cluster, i);
+    }
+    is_store_failing = false;
+    for (uint32_t i = 0; i < cluster.count; i++) {
+        if (i != standby) {
+            start(i);
+        }
+    }
+    assert_int_equal(read_at(failing_node)->used, 0);
+    return standby;
+}
+
+static bool decides(uint32_t index)
+{
+    uint32_t member;
+    return hr_ownership_standing(cluster.cores[index]->ownership, partition(), cluster.now.steady, &member) ==
+           HR_STANDING_MINE;
+}
+
+static void a_crashed_owner_decides_nothing_until_a_starting_standby_has_merged(void **state)
+{
+    for (uint32_t late_ms = 0; late_ms <= 1500; late_ms += 500) {
+        if (late_ms > 0) {
+            (void)tear_down(state);
+        }
+        const uint32_t standby = restart_without_the_only_stored_count();
+        for (uint32_t ms = 0; !decides(failing_node); ms++) {
+            assert_true(ms < 10000);
+            if (ms == late_ms) {
+                start(standby);
+            }
+            run(HR_NS_PER_MS);
+        }
+        assert_int_equal(read_at(failing_node)->used, QUOTA);
+    }
+}
+
+static void a_standby_that_starts_too_late_still_merges_its_newer_copy(void **state)
+{
+    (void)state;
+    const uint32_t standby = restart_without_the_only_stored_count();
+    run(SECONDS(10));
+    assert_true(decides(failing_node));
+    start(standby);
+    run(SECONDS(10));
+    assert_int_equal(read_at(await_owner())->used, QUOTA);
+}
+
 /* The new node begins with an empty table of marks, and learns of the absence before it has all incidents. */
 static void a_node_that_joins_during_an_absence_prolongs_no_old_incident(void **state)
 {
@@ -464,6 +526,8 @@ int main(void)
         TEST(tickets_of_the_last_release_are_unknown),
         TEST(one_failover_is_merged_exactly_and_is_brief_unless_a_node_is_older),
         TEST(a_spent_quota_stays_spent_after_two_failovers_in_a_row),
+        TEST(a_crashed_owner_decides_nothing_until_a_starting_standby_has_merged),
+        TEST(a_standby_that_starts_too_late_still_merges_its_newer_copy),
         TEST(a_node_that_joins_during_an_absence_prolongs_no_old_incident),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
