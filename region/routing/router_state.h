@@ -64,7 +64,7 @@ struct hr_job {
     struct hr_asker asker;         /* of a client's request */
     uint32_t gather;               /* index of its check_many; HR_ROUTER_NONE: it is no part of one */
     uint32_t next_part;            /* of the same check_many */
-    uint32_t next, next_out;       /* links of the ready, blocked or answered list, and of the outgoing list */
+    uint32_t next, next_out;       /* links of the list for its state, and of the outgoing list */
     struct hr_denial denial;       /* while it waits for holds */
     struct hr_decoded_check known; /* valid if counters.is_known */
 };

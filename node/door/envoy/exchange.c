@@ -190,7 +190,7 @@ static bool is_replaced(const struct matches *matches, struct hr_span name)
 }
 
 /* Calls start in order, and those for one counter take one route. So a repeated descriptor is charged in order, unless
- * its counter changes its owner between two of the calls. */
+ * its counter changes its owner between two of the calls, or the owner is silent. */
 static void submit(struct hr_envoy_exchange *exchange, const struct hr_envoy_request *request, uint32_t index,
                    const struct hr_envoy_node *node)
 {

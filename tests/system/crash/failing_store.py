@@ -184,6 +184,7 @@ class NewerCopy(FailingStore):
         self.crash_and_return(self.start("single-owner", size=2))
 
     def test_all_nodes_crash(self):
+        """The standbys merge their copies, or take over with them if the owner is slow to start."""
         nodes = self.start("spread")
         failing, good = self.spend_unstored(nodes)
         for node in nodes:

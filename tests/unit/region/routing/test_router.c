@@ -285,7 +285,7 @@ static void a_moving_partition_keeps_its_requests(void **state)
 }
 
 /* The move ends after each number of retries, for checks that wait at the owner and at another node. */
-static void requests_that_wait_for_a_move_keep_their_order(void **state)
+static void requests_that_are_deferred_together_keep_their_order(void **state)
 {
     (void)state;
     const struct sim_net in_order = {.delay_min = 100000, .delay_max = 100000};
@@ -1196,7 +1196,7 @@ int main(void)
         cmocka_unit_test(a_long_check_many_sets_out_by_and_by),
         cmocka_unit_test(the_answers_of_a_check_many_stand_in_its_order),
         cmocka_unit_test(a_moving_partition_keeps_its_requests),
-        cmocka_unit_test(requests_that_wait_for_a_move_keep_their_order),
+        cmocka_unit_test(requests_that_are_deferred_together_keep_their_order),
         cmocka_unit_test(a_call_is_not_kept_by_a_node_whose_partition_moves),
         cmocka_unit_test(a_hold_does_not_wait_long_for_a_partition_that_moves),
         cmocka_unit_test(a_request_that_is_led_waits_for_a_partition_that_moves),
