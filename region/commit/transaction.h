@@ -80,7 +80,7 @@ struct hr_transaction {
     bool is_degraded;
     bool is_changed;    /* an adjustment has changed a counter, in any attempt */
     bool counts_denial; /* a denial changes one of its counters */
-    bool is_denied;     /* by a hot block, or by an earlier attempt that booked the denial */
+    bool is_denied;     /* by a hot block, or by an earlier attempt */
     bool is_denied_by_rule;
     bool is_withheld;           /* as in hr_coordinator_done */
     bool had_anchor;            /* it has an id, and began at the owner of its anchor */
