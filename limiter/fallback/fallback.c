@@ -70,6 +70,12 @@ bool hr_limiter_is_billed(const struct hr_limiter *limiter, uint64_t name)
     return version != NULL && hr_algorithm_has_calendar(version->rule.algorithm);
 }
 
+const struct hr_limit *hr_limiter_limit_by_name(const struct hr_limiter *limiter, uint64_t name)
+{
+    const uint16_t number = hr_versions_named(&limiter->versions, name);
+    return number == 0 ? NULL : &limiter->set->limits[limiter->versions.versions[number].limit];
+}
+
 bool hr_limiter_is_replicated(const struct hr_limiter *limiter, uint64_t name)
 {
     const struct hr_version *version = hr_limiter_fallback_version(limiter, name);

@@ -60,6 +60,9 @@ HR_MUST enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const s
 /* The ttl of a limit's slot leases. 0: it has none, or is not in force. */
 hr_ns hr_limiter_lease_ttl_ns(const struct hr_limiter *limiter, uint64_t name);
 
+/* The limit in force with that name, as in hr_counter, or NULL. */
+const struct hr_limit *hr_limiter_limit_by_name(const struct hr_limiter *limiter, uint64_t name);
+
 /* --- for late_charge.c --- */
 
 /* The version in force of a limit that the fallback may decide, or NULL. */

@@ -16,7 +16,7 @@
  *    aborts after a moment and retries with its original priority.
  *  - An unanswered HOLD is resent under the same key, and only to the same boot of its participant. The transport never
  *    duplicates a message (gossip/message/envelope.h), so a participant remembers a finished hold only if the
- *    coordinator has resent it.
+ *    coordinator has resent it, or if a resend could book a denial.
  *  - The limit's on_unavailable decides a counter that has no owner, or whose owner misses the deadline
  *    (region/fallback/unavailable.h).
  *  - A request that waits for tokens learns its delay only from all answers, and its commit then postpones the charges

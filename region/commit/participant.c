@@ -30,7 +30,7 @@
 
 #define ASK_AGAIN_NS (50 * HR_NS_PER_MS)
 
-/* Values in `finished`, besides an adjustment's hr_held_result. */
+/* Values in `finished`, besides the hr_held_result of an adjustment or an undecided hold. */
 #define FINISHED 0
 #define COUNTED UINT8_MAX /* it was denied, and the denial is booked */
 
@@ -68,11 +68,38 @@ static struct hr_span send_held(struct hr_participant *participant, struct hr_ho
     return hr_commit_send_held(participant->context, key.coordinator, HR_PEER_MESSAGE_HELD, &participant->held);
 }
 
+static bool may_book_denial(const struct hr_participant *participant)
+{
+    const struct hr_wire_hold *wire = participant->wire;
+    bool may = false;
+    for (uint32_t i = 0; (wire->verb == HR_HOLD_TAKE || wire->verb == HR_HOLD_DENIED) && i < wire->counter_count; i++) {
+        const struct hr_limit *limit =
+            hr_limiter_limit_by_name(participant->context->config.limiter, wire->counters[i].name);
+        may |= limit != NULL && hr_limit_counts_denial(limit);
+    }
+    return may;
+}
+
+/* After an answer that decides nothing, the coordinator begins another attempt. A resent HOLD may cross that answer.
+ * It must not be decided then, because an abort cannot undo a booked denial. */
+static void remember_undecided(struct hr_participant *participant, const struct hr_hold *hold)
+{
+    const struct hr_wire_held *held = &participant->held;
+    if (held->result == HR_HELD_YES || held->result == HR_HELD_NO || hold->is_counted ||
+        is_local(participant, hold->key.coordinator) || !may_book_denial(participant)) {
+        return;
+    }
+    const bool has_met_hold = held->result == HR_HELD_BUSY && held->code != HR_CODE_UNAVAILABLE;
+    hr_recent_add(&participant->finished, hold->key.coordinator, hold->key.serial,
+                  (uint8_t)(has_met_hold ? HR_HELD_RETRY : held->result)); /* a repeated BUSY names the store */
+}
+
 /* An open hold keeps its answer for resending, if there is room. Any other hold is freed. */
 static void answer(struct hr_participant *participant, struct hr_hold *hold)
 {
     struct hr_span body = send_held(participant, hold->key);
     if (hold->state != HR_HOLD_OPEN) {
+        remember_undecided(participant, hold);
         free_hold(participant, hold);
     } else if (body.bytes > 0) {
         hold->may_be_deferred = hr_deferred_is_allowed(participant->context, hold->key.coordinator, &participant->held);

@@ -1019,6 +1019,34 @@ static void where_the_coordinator_denies_nobody_holds(void **state)
     sim_close(sim);
 }
 
+/* Checks compete for the last units of l1, so its owner tells some to retry. The links are so slow that each HOLD is
+ * resent before its answer arrives. That owner also has l0, which counts every check. */
+static void a_hold_that_is_resent_across_its_answer_books_no_second_denial(void **state)
+{
+    (void)state;
+    const struct sim_net slow = {.delay_min = MS(3), .delay_max = MS(3)};
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct hr_limit limits[LIMITS];
+        make_limits(1000, limits);
+        limits[0].count_denied = true;
+        limits[1].rule.capacity = 2;
+        struct sim *sim = sim_open(seed, 3, limits, LIMITS, slow);
+        sim_own(sim, sim_partition(sim, 0, "k0=v0"), 0);
+        sim_own(sim, sim_partition(sim, 1, "k1=v0"), 0);
+        sim_own(sim, sim_partition(sim, 2, "k2=v0"), 1);
+        sim_own(sim, sim_partition(sim, 2, "k2=v1"), 2);
+        for (uint32_t i = 0; i < 6; i++) {
+            (void)sim_check(sim, 1 + i % 2, i % 2 == 0 ? "k0=v0 k1=v0 k2=v0" : "k0=v0 k1=v0 k2=v1", 1, false);
+            sim_run(sim, (hr_ns)hr_rng_below(sim_rng(sim), MS(2)));
+        }
+        sim_run(sim, MS(500));
+        CHECK_SEED(seed, admitted(sim, 1, 0, false) == 2);
+        CHECK_SEED(seed, used(sim, 0, 0, 1000) == 6);
+        nothing_is_left_open(seed, sim, 3);
+        sim_close(sim);
+    }
+}
+
 /* One owner denies, and has room again when the message comes a second time, while the coordinator still waits for
  * another. */
 static void an_owner_that_denied_is_not_charged_when_it_is_asked_twice(void **state)
@@ -1222,6 +1250,7 @@ int main(void)
         cmocka_unit_test(presumed_slots_are_released_only_if_the_hold_was_aborted),
         cmocka_unit_test(the_doubt_about_presumed_slots_ends_with_their_ttl),
         cmocka_unit_test(where_the_coordinator_denies_nobody_holds),
+        cmocka_unit_test(a_hold_that_is_resent_across_its_answer_books_no_second_denial),
         cmocka_unit_test(an_owner_that_denied_is_not_charged_when_it_is_asked_twice),
         cmocka_unit_test(a_request_may_touch_as_many_counters_as_limits_allow),
         cmocka_unit_test(a_silent_owner_is_answered_for_as_its_limit_says),
