@@ -230,6 +230,18 @@ bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, stru
     return false;
 }
 
+/* A counter whose limit is gone gets no new record, so the old one is deleted. Otherwise the next start would charge
+ * its reserved units, if the name is back by then. */
+static void replace_record(struct hr_limiter *limiter, struct hr_cell *cell)
+{
+    if (hr_versions_newest(&limiter->versions, hr_table_settle(&limiter->table, cell)->version) != 0) {
+        hr_table_mark_dirty(&limiter->table, cell);
+        return;
+    }
+    hr_cell_forget_record(limiter, cell);
+    cell->flags &= (uint16_t)~(HR_CELL_STORED | HR_CELL_DIRTY);
+}
+
 void hr_limiter_end_reserves(struct hr_limiter *limiter)
 {
     uint64_t count = hr_table_cell_count(&limiter->table);
@@ -243,7 +255,7 @@ void hr_limiter_end_reserves(struct hr_limiter *limiter)
         if (cell->reserve != 0 && !limiter->reserves.reserves[cell->reserve].is_copy) {
             hr_reserve_free(&limiter->reserves, cell->reserve);
             cell->reserve = 0;
-            hr_table_mark_dirty(&limiter->table, cell);
+            replace_record(limiter, cell);
         }
     }
 }

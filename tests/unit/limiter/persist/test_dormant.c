@@ -266,6 +266,36 @@ static void a_name_that_is_removed_deleted_and_put_again_starts_afresh(void **st
     fixture_close(&node);
 }
 
+/* The sweep has not reached the counter. A name that is only removed keeps what was spent. */
+static void a_clean_stop_leaves_no_reserved_units_of_a_name_that_is_gone(void **state)
+{
+    (void)state;
+    struct fixture_limit limit = monthly();
+    const struct hr_span name = HR_SPAN("l");
+    limit.durability = HR_RESERVED;
+    for (uint32_t is_deleted = 0; is_deleted < 2; is_deleted++) {
+        const struct hr_limit_set without = {.deleted = &name, .deleted_count = is_deleted};
+        struct log *log = calloc(1, sizeof(*log));
+        struct fixture node;
+        open_node(&node, &limit);
+        assert_int_equal(fixture_try(&node, ANN, 1), HR_E_PENDING);
+        while (hr_limiter_next_raise(node.limiter, node.now, &log->at[log->count].snapshot)) {
+            assert_true(log->at[log->count++].snapshot.reserved_units > 1);
+        }
+        assert_int_equal(log->count, 1);
+        hr_limiter_finish_raises(node.limiter, true, node.now.steady);
+        assert_true(fixture_take(&node, ANN, 1));
+
+        assert_int_equal(hr_limiter_load(node.limiter, &without, node.now), HR_OK);
+        fixture_load(&node, &limit, is_deleted);
+        hr_limiter_end_reserves(node.limiter);
+        restart(&node, log, &limit);
+        assert_int_equal(fixture_remaining(&node, ANN, "l"), is_deleted ? 100 : 99);
+        fixture_close(&node);
+        free(log);
+    }
+}
+
 static void a_record_without_a_shape_is_replaced_by_a_later_one(void **state)
 {
     (void)state;
@@ -476,6 +506,7 @@ int main(void)
         cmocka_unit_test(a_new_name_starts_afresh_and_the_old_one_finds_its_count),
         cmocka_unit_test(a_deleted_name_keeps_nothing),
         cmocka_unit_test(a_name_that_is_removed_deleted_and_put_again_starts_afresh),
+        cmocka_unit_test(a_clean_stop_leaves_no_reserved_units_of_a_name_that_is_gone),
         cmocka_unit_test(a_record_without_a_shape_is_replaced_by_a_later_one),
         cmocka_unit_test(a_quota_that_becomes_global_is_saved_again),
         cmocka_unit_test(a_dormant_quota_lasts_as_long_as_the_day_in_its_zone),
