@@ -23,7 +23,7 @@
  *    (limiter/decide/wait.h). No other delay may be computed from those buckets in between. So a participant that would
  *    delay the first attempt refuses it, and the next attempt is queued: its holds exclude other queued ones.
  *  - A denial may change a counter (a penalty's strike, count_denied). Each participant books it once: a retry asks
- *    only those that have not.
+ *    only those that have not. One limit's denial stands, even if another owner fails or stays busy.
  *
  * Each worker has both roles (participant.h, coordinator.h), and is a standby (region/fallback/standby.h). This file
  * combines them for the core.

@@ -1019,6 +1019,56 @@ static void where_the_coordinator_denies_nobody_holds(void **state)
     sim_close(sim);
 }
 
+/* l0 is spent, a dead coordinator holds all of l1, and l2 has room. The check's coordinator owns l2. */
+static void a_denial_stands_while_another_owner_waits_for_a_hold(void **state)
+{
+    (void)state;
+    struct sim *sim = open_three_owners(24);
+    sim_own(sim, sim_partition(sim, 3, "k3=v0"), 3);
+    (void)sim_check(sim, 0, "k0=v0", 10, false);
+    sim_cut(sim, 1, 3, true);
+    (void)sim_check(sim, 3, "k1=v0 k3=v0", 10, false);
+    sim_run(sim, MS(1));
+    sim_crash(sim, 3);
+    assert_int_equal(hr_holds_open_count(sim_holds(sim, 1)), 1);
+
+    const uint32_t number = sim_check(sim, 2, "k0=v0 k1=v0 k2=v0", 1, false);
+    sim_run(sim, MS(200));
+    const struct sim_request *request = sim_request(sim, number);
+    assert_true(request->is_answered && !request->is_fault && !request->decision.allowed);
+    assert_string_equal(request->decided_by, "l0");
+    assert_int_equal(hr_holds_counts(sim_holds(sim, 2)).held, 1);
+    assert_int_equal(used(sim, 2, 0, 10), 0);
+    sim_close(sim);
+}
+
+static void a_denial_stands_if_another_owner_has_no_room(void **state)
+{
+    (void)state;
+    const uint64_t capacity = 100000;
+    struct sim *sim = open_quotas(25, 3, capacity, quiet);
+    for (uint32_t p = 0; p < 4096; p++) {
+        sim_own(sim, p, 1);
+    }
+    sim_own(sim, sim_partition(sim, 0, "k0=v0"), 0);
+    sim_own(sim, sim_partition(sim, 2, "k2=v0"), 2);
+    char text[ATTRIBUTES_BYTES];
+    for (bool is_full = false; !is_full;) {
+        (void)snprintf(text, sizeof(text), "k0=v0 k1=v%u k2=v0", sim_request_count(sim));
+        const uint32_t number = sim_check(sim, 2, text, 1, false);
+        sim_run(sim, MS(2));
+        is_full = sim_request(sim, number)->is_fault;
+    }
+
+    (void)sim_check(sim, 0, "k0=v0", sim_remaining(sim, 0, "k0=v0"), false);
+    const uint32_t number = sim_check(sim, 2, text, 1, false);
+    sim_run(sim, MS(200));
+    const struct sim_request *request = sim_request(sim, number);
+    assert_true(request->is_answered && !request->is_fault && !request->decision.allowed);
+    assert_string_equal(request->decided_by, "l0");
+    sim_close(sim);
+}
+
 /* Checks compete for the last units of l1, so its owner tells some to retry. The links are so slow that each HOLD is
  * resent before its answer arrives. That owner also has l0, which counts every check. */
 static void a_hold_that_is_resent_across_its_answer_books_no_second_denial(void **state)
@@ -1250,6 +1300,8 @@ int main(void)
         cmocka_unit_test(presumed_slots_are_released_only_if_the_hold_was_aborted),
         cmocka_unit_test(the_doubt_about_presumed_slots_ends_with_their_ttl),
         cmocka_unit_test(where_the_coordinator_denies_nobody_holds),
+        cmocka_unit_test(a_denial_stands_while_another_owner_waits_for_a_hold),
+        cmocka_unit_test(a_denial_stands_if_another_owner_has_no_room),
         cmocka_unit_test(a_hold_that_is_resent_across_its_answer_books_no_second_denial),
         cmocka_unit_test(an_owner_that_denied_is_not_charged_when_it_is_asked_twice),
         cmocka_unit_test(a_request_may_touch_as_many_counters_as_limits_allow),
