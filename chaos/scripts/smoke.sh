@@ -839,6 +839,6 @@ printf '%s\n' "10000 19937 retire us" "60428 6368 put all" "68913 2823 lose-regi
 "$chaos" sim --seed 107502345068119 --regions 2 --nodes 2 --lasts 120s --rps 30 --keys 30 --flush 100ms --workers 2 \
     --route 100 --clocks right --layout single-owner --quotas --faults none --operator --schedule "$folder/schedule"
 
-# No fault, and one key. Checks that one limit has denied must not hold the last units of another again in each retry.
+# No fault, and one key. If one limit has denied a check, its retries must not hold the last units of another limit.
 "$chaos" sim --seed 83860117360475 --regions 1 --nodes 3 --workers 3 --rps 1000 --keys 1 --lasts 30s --workload mixed \
     --faults none --clocks right --layout spread
