@@ -132,14 +132,21 @@ class Region(Figures):
             except rpc.Refused:
                 return 0
 
+        def owner(key):
+            return node.ask("check", attributes={"meter": key}, peek=True)["node"]
+
+        # Placement follows from the cluster's random secret, so the victim may own none of KEYS.
+        region.await_rest()
+        victim = region.nodes[2]
+        keys = [*KEYS, next(key for key in (f"m{i}" for i in range(100)) if owner(key) == victim.name)]
         client, = self.pool([node]).clients
-        region.nodes[2].kill()
+        victim.kill()
         answers = []
         for cost in (900, 400):
-            answers += client.ask_all([("check", {"attributes": {"meter": key}, "cost": cost}) for key in KEYS])
+            answers += client.ask_all([("check", {"attributes": {"meter": key}, "cost": cost}) for key in keys])
         self.assertTrue(all(answer["allowed"] for answer in answers))
         self.assertTrue(any("degraded" in answer for answer in answers), "no check found its owner silent")
-        for key in KEYS:
+        for key in keys:
             cluster.until(f"{key} has used 1300", lambda key=key: used(key) == 1300)
 
     def test_hot_blocks_are_not_usage(self):
