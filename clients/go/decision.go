@@ -14,7 +14,7 @@ type Decision struct {
 	DecidedBy  string        // The rule that decided, or the first enforced limit that denies.
 	Reason     Reason        // Empty if the limits' counters decided.
 	Warning    bool          // The request is admitted, and a limit has reached its warn_at.
-	Limits     []Limit       // One for each limit that applies.
+	Limits     []Limit       // One for each limit that applies. A denial omits those that could not be decided.
 
 	WarningPercent int // With Warning, the highest level of warn_at that is reached. Zero if not known.
 

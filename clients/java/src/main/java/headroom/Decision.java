@@ -85,7 +85,7 @@ public final class Decision {
         };
     }
 
-    /** One entry for each limit that applies. */
+    /** One entry for each limit that applies. A denial leaves out a limit whose owner could not decide. */
     public List<Limit> limits() {
         return fields.list("limits").stream().map(limit -> new Limit(limit, ageMs)).toList();
     }
